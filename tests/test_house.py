@@ -30,6 +30,7 @@ ANYTHING = (
         "pytest_plugin.py",
     ),
     *("lab/lab.py", "lab/open_taps.py"),  # comparisons and taps, which most scripts don't use
+    "loads/loads.py",  # its DataFrame
     "bench/browser.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise

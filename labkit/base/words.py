@@ -88,6 +88,14 @@ def half_width(text: str) -> str:
     return text if text.isascii() else text.translate(_FULL_WIDTH)
 
 
+def numbered_twins(names: Sequence[str]) -> list[str]:
+    """Return the names with "(1)", "(2)" and so on after those that occur more than once."""
+    return [
+        f"{name} ({names[: index + 1].count(name)})" if names.count(name) > 1 else name
+        for index, name in enumerate(names)
+    ]
+
+
 def csv_text(text: str) -> str:
     """Return a user's text as a CSV cell that a spreadsheet won't evaluate as a formula."""
     is_formula = text.startswith(("\t", "\r")) or half_width(text).lstrip().startswith(_FORMULA_STARTS)

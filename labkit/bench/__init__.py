@@ -17,6 +17,7 @@
 ``watching``       what one sample of ``labkit loads`` costs
 ``cluster``        throughput and failover of a cluster
 ``overhead``       the cost of charts, task parsing and the command line
+``frames``         how the time to build a DataFrame grows
 ``verdict``        how long the judge takes for all of its trials
 ``startup``        how long the lab takes to start
 ``costs``          the speed of each setting, for lesson 12

@@ -9,6 +9,7 @@ examples:
   labkit compare --workload jobs.csv --strategy my_file.py:VipLane,prefetch=1
   labkit compare --workload jobs.csv --workers 40 --simulate
   labkit compare --workers 4 --vary utilization=0.3,0.5,0.7,0.8,0.9
+  labkit compare --vary spread=0,1,2 --measure wait-p99 --simulate --overhead 0
   labkit compare --workload random --seeds 10
   labkit compare --code priority-queue
 
@@ -103,7 +104,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     option(
         "--vary NAME=V,V,...",
         "compare at each of these values of utilization, workers, latency, or a numeric setting of the strategies or"
-        " the workload",
+        " the workload, such as choices or spread",
         action="append",
     )
     option(
@@ -111,6 +112,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "repeat with N random seeds, and name a winner only if the difference is significant (default with --vary:"
         " 10, if there is randomness and the model can simulate it)",
         arguments.positive,
+    )
+    option(
+        "--measure M",
+        "what the curves show: wait or finish, with -mean, -median, -p95, -p99 or -max, and optionally a class of"
+        " tasks, as in wait-p99 or finish-mean:long",
     )
 
     how = parser.add_argument_group("how to run it")
@@ -131,6 +137,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "speed up the work, the pauses, the fault schedule and the strategies' timers by a factor of X; give all times"
         " as they are before the speed-up",
         arguments.above_zero,
+    )
+    option(
+        "--overhead TIME",
+        "what the model adds to each delivery, including its acknowledgement; 0 gives the textbook queue (default:"
+        " 0.8ms)",
     )
     option("--repeat N", "run each strategy N times and use its best run", arguments.positive)
     option("--save DIR", "save the runs, the table (CSV) and every chart (PNG and SVG) in this folder", Path)
@@ -176,6 +187,7 @@ def run(args: argparse.Namespace) -> int:
     with blaming_arguments():
         if args.simulate:
             long_comparison.refuse_race_options(args)
+        _refuse_unused_options(args)
         settings = settings_of(args)
     if args.vary or args.seeds:
         compare_study.run(args, settings)
@@ -184,6 +196,16 @@ def run(args: argparse.Namespace) -> int:
     else:
         _race(args, settings)
     return 0
+
+
+def _refuse_unused_options(args: argparse.Namespace) -> None:
+    if args.vary or args.seeds:
+        return
+    if args.measure is not None:
+        do = "Add --vary utilization=0.5,0.7,0.9 for a curve, or --seeds 10 for a single point."
+        raise UsageError("--measure applies only together with --vary or --seeds.", do=do)
+    if args.overhead is not None and not args.simulate:
+        raise UsageError("--overhead applies only to the model, not to a real broker.", do="Add --simulate.")
 
 
 def _prefers_model(args: argparse.Namespace, settings: Mapping[str, Any]) -> bool:

@@ -25,6 +25,7 @@ def settings_of(args: argparse.Namespace) -> dict[str, Any]:
     """Return the options that were given, as arguments of ``compare``."""
     from labkit.commands.fault_option import parse_faults, parse_latency
     from labkit.commands.strategy_option import parse_strategies
+    from labkit.tasks.typed_durations import parse_duration
 
     strategies = parse_strategies(args.strategy) if args.strategy else None
     settings = {
@@ -35,6 +36,7 @@ def settings_of(args: argparse.Namespace) -> dict[str, Any]:
         "speeds": parse_speeds(args.speeds),
         "faults": parse_faults(args.fault) if args.fault else None,
         "latency": None if args.latency is None else parse_latency(args.latency),
+        "overhead": None if args.overhead is None else parse_duration(args.overhead, "--overhead"),
         "focus": args.focus,
         "seconds_per_dot": args.seconds_per_dot,
         "in_turn": args.in_turn,

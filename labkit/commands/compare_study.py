@@ -50,7 +50,8 @@ def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
         say("\nAdd --save DIR for the chart and curves.csv, which has every measure.")
         return
     with waiting("Saving"):
-        paths = study.save(args.save)
+        study.save(args.save)
+    paths = [args.save / name for name in FILES]
     arguments.remember_files(paths)
     print_saved(paths, details=args.details)
 
@@ -69,7 +70,7 @@ def _design(args: argparse.Namespace, settings: Mapping[str, Any]) -> Design:
     if not has_file(args):
         # A study has its own defaults for the workload.
         shared |= {"workload": args.workload, "title": None}
-    return design_study(**shared, vary=vary, seeds=args.seeds)
+    return design_study(**shared, vary=vary, seeds=args.seeds, measure=args.measure)
 
 
 def _confirm_racing(args: argparse.Namespace, design: Design, options: Mapping[str, Any]) -> None:

@@ -26,6 +26,7 @@ QUEUE = pika_lines.literal(DEFAULT_QUEUE)
 OWN_QUEUE = 'f"tasks.{worker_number}"'
 PREFERRED = 10  # the consumer priority of a preferred worker
 QUEUES_PER_GUESS = 16
+TWO_QUEUES = "the shorter of two random queues"
 MAX_POLL_INTERVAL = 60.0  # seconds
 
 
@@ -365,19 +366,51 @@ class RandomQueue(Strategy):
         return _code_with_choice(self, "random.choice(queues)")
 
 
+@checks.known_settings()
+@dataclass(frozen=True)
 class TwoChoices(Strategy):
-    """Each worker has its own queue, and the producer picks the shorter of two random queues for every task."""
+    """Each worker has its own queue, and the producer picks the shorter of two random queues for every task.
+
+    With more ``choices``, it compares that many different queues, or all of them if there aren't that many.
+    """
 
     title = "two choices"
+    controls = ("choices", "loads", "refresh", *Strategy.controls)
+
+    choices: int = setting(
+        2,
+        "how many random queues the producer compares",
+        check=functools.partial(checks.whole, least=1),
+        parse=int,
+        kind="a whole number",
+        example="3",
+        kw_only=True,
+    )
 
     def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
         count = len(loads)
+        if self.choices != 2:
+            return min(random.sample(range(count), min(self.choices, count)), key=loads.__getitem__)
+        # This is several times as fast as sample().
         first = floor(random.random() * count)
         second = (first + 1 + floor(random.random() * (count - 1))) % count
         return second if loads[second] < loads[first] else first
 
+    @property
+    def label(self) -> str:
+        return super().label.replace(f"two choices, choices {self.choices}", plural(self.choices, "choice"))
+
+    @property
+    def summary(self) -> str:
+        choice = {1: "a random queue", 2: TWO_QUEUES}.get(self.choices)
+        return super().summary.replace(
+            TWO_QUEUES, choice or f"the shortest of {self.choices:,} random queues"
+        )
+
     def pika_code(self) -> str:
-        return _code_with_choice(self, "min(random.sample(queues, min(2, workers)), key=loads.get)")
+        return _code_with_choice(
+            self, f"min(random.sample(queues, min({self.choices}, workers)), key=loads.get)"
+        )
 
 
 class ShortestQueue(Strategy):

@@ -81,6 +81,7 @@ class ComparisonPlan:
         max_speed_up: The highest speed-up that the timers of all the strategies can follow.
         shortage: A sentence that says so if there are far too few workers to keep up. Otherwise, it is empty.
         is_random: Whether the tasks were drawn at random, so that another seed would give different ones.
+        overhead: The seconds that the predictions add to each delivery, including its acknowledgement.
     """
 
     entries: tuple[Entry, ...]
@@ -100,6 +101,7 @@ class ComparisonPlan:
     max_speed_up: float = math.inf
     shortage: str = ""
     is_random: bool = False
+    overhead: float = 0.0
 
     @property
     def is_too_long(self) -> bool:
@@ -186,21 +188,23 @@ def plan_comparison(
     broker: BrokerFeatures | None = None,
     obstacle: str = "",
     simulated: bool = False,
+    overhead: float | None = None,
 ) -> ComparisonPlan:
     """Validate the settings of a comparison and return its plan, without using a broker.
 
-    The arguments are the same as for ``Lab.compare``, with three additions.
+    The arguments are the same as for ``Lab.compare``, with four additions.
 
     Args:
         broker: What the broker supports. Anything that depends on RabbitMQ's version is only checked if you pass this.
         obstacle: A reason why the caller can't run strategies at the same time.
         simulated: Whether the plan is for the model, which can have many more queues than a race.
+        overhead: The model's seconds per delivery, as for ``simulate``.
 
     Raises:
         UsageError: A setting is invalid, or a strategy can't be used here.
     """
     # These load NumPy, which every Lab and the judge would otherwise wait for.
-    from labkit.compare.model.dispatch import BROKER_DELAY
+    from labkit.compare.model.dispatch import OVERHEAD
     from labkit.compare.model.replay import replay
     from labkit.results.simulated import SimulatedWorkload
     from labkit.tasks.reading.recorded import RecordedWorkload
@@ -236,10 +240,13 @@ def plan_comparison(
     latency = checks.number(
         "latency", base.latency if latency is None else latency, most=MAX_LATENCY, unit="seconds"
     )
+    overhead = checks.number(
+        "overhead", OVERHEAD if overhead is None else overhead, most=MAX_LATENCY, unit="seconds"
+    )
     broker = broker or BrokerFeatures()
     own_workload = SimulatedWorkload(own_tasks, pace)
     # The broker's own delay doesn't speed up, so it grows in the workload's time.
-    delay = latency + BROKER_DELAY * speed_up
+    delay = latency + overhead / 2 * speed_up
     entries = []
     for strategy in chosen:
         own_team = tuple(strategy.team(team))
@@ -277,7 +284,7 @@ def plan_comparison(
         repeat=checks.whole("repeat", repeat, 1),
         title=own_title if title is None else _title(title),
         description=base.description if is_unchanged else describe(own_tasks, team, pace, latency, speed_up),
-        focus=base.focus if focus is None else checks.one_of("focus", focus, FOCUSES),
+        focus=base.focus if focus is None else checked_focus(focus),
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,
         reason_for_turns=reason,
@@ -285,6 +292,7 @@ def plan_comparison(
         max_speed_up=max_speed_up,
         shortage=shortage(own_workload, [(entry.layout, entry.speeds) for entry in entries]),
         is_random=pattern is not None and pattern.is_random,
+        overhead=overhead,
     )
 
 
@@ -331,6 +339,15 @@ def _baseline(baseline: object, strategies: Sequence[Strategy]) -> int | None:
             return [replace(strategy, name="").label for strategy in strategies].index(described.label)
     choices = some([repr(label) for label in labels])
     raise checks.refused("baseline", baseline, f"Name one of the strategies in the comparison: {choices}.")
+
+
+def checked_focus(focus: object) -> str:
+    """Return the focus. Raise UsageError for anything else, with a pointer for those who want a percentile."""
+    try:
+        return checks.one_of("focus", focus, FOCUSES)
+    except UsageError as error:
+        error.do += " For curves of a percentile, choose a measure such as wait-p99 instead."
+        raise
 
 
 def checked_tasks(workload: Any, pace: float) -> list[Task]:

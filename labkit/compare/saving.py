@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from pathlib import Path
 
 from labkit.results.comparison import Comparison
+from labkit.results.comparison_folder import TABLE_FILE, run_file
 
-TABLE_FILE = "comparison.csv"
 # The file name of each chart, by its title in ``charts.comparison_charts``
 CHART_FILES = {
     "Verdict": "comparison",
@@ -18,7 +17,6 @@ CHART_FILES = {
 }
 BROKER_CHART = "Worker load"  # shows what RabbitMQ counted, so a simulation doesn't have it
 CHART_FORMATS = ("png", "svg")
-MAX_NAME_LENGTH = 80  # characters of a strategy's name in a file name
 
 
 def save(comparison: Comparison, directory: str | Path) -> list[Path]:
@@ -41,8 +39,7 @@ def save(comparison: Comparison, directory: str | Path) -> list[Path]:
 
 def file_names(labels: Iterable[str], *, simulated: bool = False) -> list[str]:
     """Return the names of the files that ``save`` writes for strategies with these labels."""
-    stems = [re.sub(r"[^a-z0-9]+", "-", label.lower())[:MAX_NAME_LENGTH].strip("-") for label in labels]
-    runs = [f"{number}-{stem or 'run'}.jsonl" for number, stem in enumerate(stems, start=1)]
+    runs = [run_file(position, label) for position, label in enumerate(labels, start=1)]
     charts = [stem for title, stem in CHART_FILES.items() if not (simulated and title == BROKER_CHART)]
     pictures = [f"{stem}.{extension}" for stem in charts for extension in CHART_FORMATS]
     return [*runs, TABLE_FILE, *pictures]

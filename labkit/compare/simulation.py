@@ -10,6 +10,7 @@ from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
 from labkit.lab.fault_schedule import Fault
 from labkit.results.comparison import Comparison
+from labkit.results.overhead import overhead_text
 from labkit.tasks import Task
 
 
@@ -28,12 +29,18 @@ def simulate(
     focus: Focus | None = None,
     title: str | None = None,
     baseline: str | int | None = None,
+    overhead: float | None = None,
 ) -> Comparison:
     """Work out what a race would show, without a broker and without waiting for the tasks.
 
     The arguments mean the same as in ``Lab.compare``, which has further ones that control a real run. The table, the
     verdict and the charts are the same too, and say that they are simulated. To also find the fewest workers and get a
     recommendation, use ``labkit.plan.plan``.
+
+    Args:
+        overhead: The seconds that the model adds to each delivery, half before the task reaches its worker and half
+            for the acknowledgement. The default is 0.0008, as for a broker on the same machine. Use 0 for the queue of
+            the textbooks.
 
     Raises:
         UsageError: A setting is invalid, or the model can't simulate it. That includes all faults.
@@ -58,6 +65,7 @@ def simulate(
         title=title,
         baseline=baseline,
         simulated=True,
+        overhead=overhead,
     )
     return predicted(plan)
 
@@ -80,7 +88,11 @@ def predicted(plan: ComparisonPlan) -> Comparison:
             "latency": plan.latency,
             "random_workload": plan.is_random,
             "baseline": plan.baseline == number,
-            "notes": [*plan.notes, *filter(None, [plan.shortage])],
+            "notes": [
+                *plan.notes,
+                *filter(None, [plan.shortage]),
+                f"The model adds {overhead_text(plan.overhead)}.",
+            ],
         }
         speeds = dict(zip(entry.names, entry.speeds, strict=True))
         results.append(

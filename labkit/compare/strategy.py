@@ -403,7 +403,7 @@ class Strategy(TeamSettings):
     def parse(cls, text: str) -> Strategy:
         """Return the strategy for a string such as "priority-queue", "polling,interval=1" or "prefetch=5".
 
-        The string "default" stands for a plain ``Strategy()``.
+        The string "default" stands for a plain ``Strategy()``, and "choices=3" for "two-choices,choices=3".
 
         Raises:
             UsageError: The name or a setting is unknown, or a value is invalid.
@@ -414,6 +414,8 @@ class Strategy(TeamSettings):
             del parts[0]
         elif parts[0] in STRATEGIES or ("=" not in parts[0] and parts[0] not in asdict(strategy)):
             strategy = cls.named(parts.pop(0))
+        elif cls is Strategy and any(part.partition("=")[0].strip() == "choices" for part in parts):
+            strategy = cls.named("two-choices")
         return replace(strategy, **dict(map(strategy._parse_setting, parts)))
 
     def _parse_setting(self, text: str) -> tuple[str, Any]:

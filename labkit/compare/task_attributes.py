@@ -12,6 +12,7 @@ from labkit.tasks import Task
 
 SHORT = "short"
 LONG = "long"
+SPLIT_NOTE = "Tasks that take less time than average count as short."
 URGENT = 5  # the lowest priority that a quorum queue of RabbitMQ 4.0 treats as high
 
 
@@ -45,7 +46,7 @@ def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Ta
         lacks_priorities = strategy.needs == "priority" and len({task.priority for task in tasks}) == 1
         if (lacks_priorities or strategy.needs == "class") and len({task.task_class for task in tasks}) == 1:
             tasks = _with_classes(tasks, strategy)
-            notes.append("Tasks that take less time than average count as short.")
+            notes.append(SPLIT_NOTE)
         if lacks_priorities:
             urgent = quickest_class(tasks)
             tasks = [replace(task, priority=URGENT if task.task_class == urgent else 0) for task in tasks]
@@ -59,5 +60,10 @@ def _with_classes(tasks: list[Task], strategy: Strategy) -> list[Task]:
             "treats short and long tasks differently, but these tasks are all alike",
             do=f'Use the "short-behind-long" scenario, or tasks that differ in duration or {strategy.needs}.',
         )
+    return split_by_duration(tasks)
+
+
+def split_by_duration(tasks: Sequence[Task]) -> list[Task]:
+    """Return the tasks in two classes, short and long."""
     average = fmean(task.cost for task in tasks)
     return [replace(task, task_class=SHORT if task.cost < average else LONG) for task in tasks]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import cycle, islice
+from random import Random
 
 from labkit.compare.strategy import Strategy
 from labkit.errors import UsageError
@@ -37,3 +39,16 @@ def at_utilization(tasks: Sequence[Task], utilization: float, capacity: float) -
     # The last task's work falls after the period.
     wanted = sum(task.cost for task in tasks) * (len(tasks) - 1) / len(tasks) / capacity / utilization
     return [replace(task, delay=task.delay * wanted / period) for task in tasks]
+
+
+def as_stream(tasks: Sequence[Task], count: int, seed: int) -> list[Task]:
+    """Repeat the tasks until there are ``count``, with random gaps. Tasks that arrive together still do.
+
+    Each gap keeps its average, so evenly spaced tasks become Poisson arrivals.
+    """
+    random = Random(f"gaps {seed}")
+    one_round = [replace(tasks[0], delay=tasks[-1].delay), *tasks[1:]]
+    return [
+        replace(task, id=f"task-{number}", delay=task.delay * random.expovariate(1))
+        for number, task in enumerate(islice(cycle(one_round), count), 1)
+    ]

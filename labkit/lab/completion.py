@@ -51,6 +51,7 @@ def finish(
         if experiment.sampler is not None:
             # Before the workers' channels, and their metrics, are gone.
             run.loads = experiment.sampler.final()
+            run.loads.origin = run.ledger.first_task_time()
             experiment.raise_if_abandoned()
             seen = {load.worker for sample in experiment.sampler.samples[-1:] for load in sample.loads}
             if not seen <= {*experiment.ledger.workers}:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import copy
 import re
+import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from itertools import islice
@@ -90,6 +91,19 @@ class Ledger(EventLog):
         ledger._ended = times[-1] if times else 0.0
         ledger._began -= ledger._ended  # for events that are recorded later
         return ledger
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Return the record for a pickle or a copy, with its clock stopped and without its ties to running clients."""
+        with self._reading():
+            state = {**vars(self), "_ended": self.now(), "_unstored": [], "_before_cleanup": None}
+        del state["_lock"], state["message_ids"]
+        return state
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        self.message_ids = MessageIds(None, self._body)
+        self._lock = self.message_ids.lock
+        self._began = time.perf_counter() - self.now()
 
     # --- writing: see also EventLog ----------------------------------------------------------
 

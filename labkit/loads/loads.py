@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
+from labkit.base.words import plural
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger
 from labkit.loads.load import Balance, Load
 from labkit.loads.reconcile import Reconciliation, expected_loads, reconcile
+
+if TYPE_CHECKING:
+    from pandas import DataFrame
 
 
 class Depth(NamedTuple):
@@ -77,6 +81,7 @@ class Loads:
         statistics_age: How old this broker's statistics can be, in seconds. It is None in runs saved by earlier
             releases, whose samples also have no ``api_depth``.
         note: Anything else that a reader of these numbers has to know. It is part of a chart's description.
+        origin: When the run's first task was published, on the samples' clock. It is None for a watch.
     """
 
     final: dict[str, Load] = field(default_factory=dict)
@@ -86,6 +91,22 @@ class Loads:
     problem: str = ""
     statistics_age: float | None = None
     note: str = ""
+    origin: float | None = field(default=None, compare=False)
+
+    def __repr__(self) -> str:
+        workers = {*self.final, *(load.worker for sample in self.samples for load in sample.loads)}
+        return f"<Loads: {plural(len(self.samples), 'sample')} of {plural(len(workers), 'worker')}>"
+
+    def to_dataframe(self) -> DataFrame:
+        """Return the numbers behind the load chart as a pandas DataFrame, with one row per sample and worker.
+
+        The columns are ``seconds``, ``worker``, ``unacknowledged``, ``own_ready``, ``ready``, ``total_unacknowledged``,
+        ``delivered``, ``acknowledged``, ``redelivered`` and ``raw_unacknowledged``. A count is missing wherever the
+        management API had none. The manual's page on pandas defines every column.
+        """
+        from labkit.loads.frame import loads_frame  # which builds on this module
+
+        return loads_frame(self)
 
     def reconcile(self, ledger: Ledger) -> Reconciliation:
         """Check the broker's final counts against the lab's own record, which is ``run.ledger``."""

@@ -14,7 +14,9 @@ from labkit.brokers import Broker
 from labkit.compare import Study
 from labkit.compare.studies import running, study
 from labkit.compare.studies.design import Design, design_study
+from labkit.compare.studies.quantities import MEASURES, measured_classes
 from labkit.compare.studies.varied import GENERAL, variable_settings
+from labkit.compare.task_attributes import LONG, SHORT
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab
 from labkit.playground.banner import Banner
@@ -23,6 +25,7 @@ from labkit.playground.form import Form
 from labkit.playground.limits import MAX_RUN_SECONDS
 from labkit.playground.settings import Settings
 from labkit.results.curves import tables
+from labkit.results.focus import class_name
 from labkit.tasks import WORKLOADS
 from labkit.tasks.patterns import Pattern
 
@@ -34,6 +37,8 @@ EXAMPLES = {
     "latency": "0, 5ms, 10ms, 25ms, 50ms",
     "prefetch": "1, 2, 3, 5, 10",
     "refresh": "0, 0.1, 0.3, 1, 3",
+    "spread": "0.25, 0.5, 1, 1.5, 2",
+    "choices": "1, 2, 3, 4",
 }
 DEFAULT_EXAMPLE = "1, 2, 4, 8"
 
@@ -42,31 +47,70 @@ class CurvesTab:
     """The tab's controls and its latest study. It calls ``changed`` from any thread.
 
     Attributes:
-        texts: The value of each control, by its name.
         banner: The question, the progress, the finding or the problem.
     """
 
     def __init__(
         self, form: Form, broker: Broker | None, changed: Callable[[], object], drawing_lock: threading.Lock
     ) -> None:
-        self.texts = {"vary": "workers", "values": EXAMPLES["workers"], "seeds": "", "check": "yes"}
         self.banner = Banner(QUESTION, INVITATION)
         self.running = False
         self.study: Study | None = None
         self.drawing: Drawing | None = None
+        self._typed = {"measure": "", "measured_class": "", "seeds": "", "check": "yes"}
         self._form = form
         self._broker = broker
         self._changed = changed
         self._drawing_lock = drawing_lock
         self._studied: Settings | None = None
+        self._classes: tuple[Settings, list[str]] | None = None
         self._lab: Lab | None = None
         self._stopping = threading.Event()
 
+    @property
+    def texts(self) -> dict[str, str]:
+        """The value of each control, by its name. Until the user picks a setting to vary, it follows the setup."""
+        vary = self._typed.get("vary", self._usual_setting())
+        texts = {"vary": vary, "values": EXAMPLES.get(vary, DEFAULT_EXAMPLE) if vary else "", **self._typed}
+        if texts["measured_class"] and texts["measured_class"] not in dict(self.classes()):
+            texts["measured_class"] = ""
+        return texts
+
     def set(self, name: str, value: str | bool) -> None:
         """Take the new value of a control."""
-        self.texts[name] = value if isinstance(value, str) else "yes" * value
-        if name == "vary":
-            self.texts["values"] = EXAMPLES.get(self.texts["vary"], DEFAULT_EXAMPLE) if value else ""
+        if name == "values":
+            self._typed["vary"] = self.texts["vary"]
+        elif name == "vary":
+            self._typed.pop("values", None)
+        self._typed[name] = value if isinstance(value, str) else "yes" * value
+
+    def _usual_setting(self) -> str:
+        """Return a setting that can be varied in the current setup, and that makes a difference there."""
+        plan = self._form.plan
+        if plan is None:
+            return "workers"
+        is_steady = len(plan.tasks) > 1 and all(task.delay for task in plan.tasks[1:])
+        if is_steady and not (plan.faults or plan.latency):
+            return "utilization"
+        is_uneven = any(len({*entry.speeds}) > 1 for entry in plan.entries)
+        return "latency" if plan.latency or is_uneven else "workers"
+
+    def measures(self) -> list[tuple[str, str]]:
+        """Return the name and the text of each measure that the curves can show."""
+        return [("", "auto"), *((name, name) for name in MEASURES)]
+
+    def classes(self) -> list[tuple[str, str]]:
+        """Return the name and the text of each class of tasks that a measure can be limited to."""
+        labels: list[str] = []
+        with ignoring(UsageError):
+            settings = replace(self._form.typed_settings(), simulated=True)
+            # A large file takes a while, and the page asks at every update.
+            if self._classes is None or self._classes[0] != settings:
+                tasks = self._form.plan.tasks if self._form.plan else settings.tasks()
+                by_duration = [SHORT, LONG] if len({task.cost for task in tasks}) > 1 else []
+                self._classes = settings, measured_classes(tasks) or by_duration
+            labels = self._classes[1]
+        return [("", "all tasks"), *((label, class_name(label)) for label in labels)]
 
     def choices(self) -> list[tuple[str, str]]:
         """Return the name and the text of each setting that can be varied."""
@@ -95,7 +139,7 @@ class CurvesTab:
         self.banner = Banner(QUESTION, "Checking the settings…")
         self._stopping.clear()
         threading.Thread(
-            target=self._run, args=[self._studied, dict(self.texts)], name="curves", daemon=True
+            target=self._run, args=[self._studied, self.texts], name="curves", daemon=True
         ).start()
 
     def stop(self) -> None:
@@ -175,5 +219,6 @@ def _design(settings: Settings, texts: dict[str, str]) -> Design:
         settings._compare_tasks(),
         vary=f"{texts['vary']}={texts['values']}" if texts["vary"] else None,
         seeds=int(seeds) if seeds else None,
+        measure=f"{texts['measure']}:{texts['measured_class']}" if texts["measure"] else None,
         **{**settings.arguments(), "faults": [fault.plain() for fault in settings.faults]},
     )

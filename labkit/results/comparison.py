@@ -5,19 +5,25 @@ from __future__ import annotations
 import csv
 import html
 import textwrap
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal
 
-from labkit.base.words import csv_text, plural
-from labkit.results import comparison_table, verdict_text
+from labkit.base import checks
+from labkit.base.frames import TEXT, data_frame, stacked
+from labkit.base.words import called, csv_text, numbered_twins, plural, some
+from labkit.results import comparison_folder, comparison_records, comparison_table, task_frames, verdict_text
 from labkit.results.circumstances import about_text
 from labkit.results.phrases import one_line
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result as Result
 from labkit.results.table_text import html_table, text_table
 from labkit.results.verdict import Verdict
+
+if TYPE_CHECKING:
+    from pandas import DataFrame
 
 WIDTH = 80  # characters of a table in a terminal; further strategies get another table below it
 NAME_WIDTH = 13  # characters of a strategy's name in a line; four strategies then fit a terminal
@@ -48,6 +54,19 @@ class Comparison:
     """
 
     results: tuple[Result, ...]
+
+    @classmethod
+    def load(cls, folder: str | Path) -> Comparison:
+        """Reopen a comparison that ``labkit.compare.save``, ``--save`` or the playground wrote, in any release.
+
+        Raises:
+            SavedRunError: If the table or a run is missing or damaged. The message names the file.
+        """
+        return cls(comparison_folder.load_results(Path(folder)))
+
+    def __reduce__(self) -> tuple[object, ...]:
+        """Leave the verdict out of a pickle or a copy, because it can be computed again."""
+        return type(self), (self.results,)
 
     @property
     def runs(self) -> list[Run]:
@@ -168,7 +187,12 @@ class Comparison:
     def __str__(self) -> str:
         return self.table()
 
-    __repr__ = __str__
+    def __repr__(self) -> str:
+        names = some([repr(called(result.name)) for result in self.results], 3) if self.results else "nothing"
+        return f"<Comparison of {names}{', simulated' * self.simulated}>"
+
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        printer.text(repr(self) if printer.stack[:-1] else str(self))
 
     def _repr_html_(self) -> str:
         rows = [[f"<b>{html.escape(row.heading)}</b>", *map(html.escape, row.texts)] for row in self.rows]
@@ -186,6 +210,27 @@ class Comparison:
             f"{meanings}</details></div>"
         )
 
+    def to_dataframe(self, per: Literal["strategy", "task", "delivery"] = "strategy") -> DataFrame:
+        """Return a pandas DataFrame with one row per strategy, and the columns of ``comparison.csv``.
+
+        With ``per="task"`` or ``per="delivery"``, it has the rows of each strategy's ``Run.to_dataframe``, with the
+        columns ``strategy`` and ``speed_up`` added. Strategies with the same name are numbered. The manual's page on
+        pandas defines every column.
+        """
+        checks.one_of("per", per, ("strategy", *task_frames.DTYPES))
+        names = numbered_twins([result.name for result in self.results])
+        if per == "strategy":
+            columns = comparison_records.columns_of(self.verdict, self.title)
+            values = {name: [*map(column, self.results)] for name, column in columns.items()}
+            dtypes = {name: comparison_records.DTYPES.get(name, "float64") for name in columns}
+            return data_frame({**values, "strategy": names}, dtypes)
+        dtypes = {"strategy": TEXT, **task_frames.DTYPES[per], "speed_up": "float64"}
+        frames = [
+            run.to_dataframe(per).assign(strategy=name, speed_up=run.facts.conditions.speed_up)
+            for name, run in zip(names, self.runs, strict=True)
+        ]
+        return stacked(frames, dtypes)
+
     def to_csv(self, path: str | Path) -> Path:
         """Write the results to a CSV file, with one row per strategy.
 
@@ -193,7 +238,7 @@ class Comparison:
 
         ``makespan_seconds`` is the total time, even for an incomplete run. ``winner`` is 1 or 0, and ``simulated`` is
         present only in a simulated comparison. The columns that start with ``class_``, ``busiest_key_`` and
-        ``other_keys_`` hold each group's waits. A name that a spreadsheet would mistake for a formula is prefixed with
+        ``other_keys_`` hold each group's times. A name that a spreadsheet would mistake for a formula is prefixed with
         an apostrophe.
 
         Returns:
@@ -203,23 +248,19 @@ class Comparison:
             OSError: If the file can't be written.
         """
         path = Path(path)
-        columns = comparison_table.csv_columns(self.verdict)
-        later_columns = dict(comparison_table.LATER_CSV_COLUMNS)
-        if self.simulated:
-            later_columns["simulated"] = lambda result: int(result.facts.conditions.simulated)
+        columns = comparison_records.columns_of(self.verdict, self.title)
         with path.open("w", encoding="utf-8", newline="") as file:
             writer = csv.writer(file)
-            writer.writerow(["strategy", *columns, "workload", *later_columns])
+            writer.writerow(columns)
             for result in self.results:
-                numbers = _csv_numbers(columns.values(), result)
-                later_numbers = _csv_numbers(later_columns.values(), result)
-                writer.writerow([csv_text(result.name), *numbers, csv_text(self.title), *later_numbers])
+                writer.writerow(_csv_cell(column(result)) for column in columns.values())
         return path
 
 
-def _csv_numbers(columns: Iterable[comparison_table.Column], result: Result) -> list[float | str]:
-    values = [column(result) for column in columns]
-    return ["" if value is None else round(value, 6) for value in values]
+def _csv_cell(value: float | str | None) -> float | str:
+    if value is None:
+        return ""
+    return csv_text(value) if isinstance(value, str) else round(value, 6)
 
 
 def _table(columns: list[list[str]]) -> str:

@@ -1,4 +1,4 @@
-"""Define the rows of a comparison's table, and the columns of its CSV file."""
+"""Define the rows of a comparison's table."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from statistics import median
 from typing import NamedTuple
 
 from labkit.base.words import duration, natural
-from labkit.results.focus import Group, class_name, class_of, fullest, key_of
+from labkit.results.focus import Group, class_name, class_of
 from labkit.results.measures import (
     BURST_TIME,
     FINISH_TIE_BREAKERS,
@@ -19,12 +19,10 @@ from labkit.results.measures import (
 )
 from labkit.results.phrases import time_range
 from labkit.results.strategy_result import Result
-from labkit.results.task_measures import grouped
 from labkit.results.verdict import Verdict
 
 MISSING = "–"
 MAX_CLASS_ROWS = 4  # with more classes, the table contrasts one class with all others
-MAX_CLASS_COLUMNS = 50
 MAX_WORKERS_LISTED = 5
 RATE_UNITS = {"second": ("s", 1), "minute": ("min", 60), "hour": ("h", 3600)}  # symbols and seconds
 Column = Callable[[Result], float | None]
@@ -100,6 +98,9 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         )
     for group in _groups(verdict):
         yield from _wait_pair(group)
+        yield _times(
+            task_measure("mean", "wait", group), "the average time from publishing until a task started"
+        )
     if BURST_TIME in verdict.measures:
         yield _Metric(
             "Time per burst",
@@ -111,7 +112,7 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         )
     yield _Metric(
         "Total time",
-        lambda result: result.makespan if _has_times(result) else None,
+        lambda result: result.makespan if has_times(result) else None,
         _total_time,
         "the time from the start of the run until the last task finished",
         missing="incomplete",
@@ -159,7 +160,7 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
     unit = _rate_unit(verdict.complete)
     yield _Metric(
         "Throughput",
-        lambda result: result.throughput if _has_times(result) else None,
+        lambda result: result.throughput if has_times(result) else None,
         partial(_throughput, unit),
         f"tasks finished per {unit}",
     )
@@ -186,7 +187,7 @@ def _times(measure: Measure, meaning: str) -> _Metric:
     return _Metric(measure.heading, partial(_known_value, measure), measure.text, meaning)
 
 
-def _has_times(result: Result) -> bool:
+def has_times(result: Result) -> bool:
     """Return False if a run left out tasks by accident, so that its times would mislead."""
     return result.complete or result.sheds_load
 
@@ -195,7 +196,7 @@ def _known_value(measure: Measure, result: Result) -> float | None:
     """Return None for unknown waits, and for a run or a group whose unfinished tasks would have waited forever."""
     is_known = measure.quantity != "wait" or result.facts.waits_are_known
     has_tasks = measure.group.waits(result).count if measure.group else result.total
-    return measure.value(result) if is_known and has_tasks and _has_times(result) else None
+    return measure.value(result) if is_known and has_tasks and has_times(result) else None
 
 
 def _total_time(result: Result) -> str:
@@ -224,60 +225,3 @@ def _tasks_per_worker(result: Result) -> str:
     if len(counts) <= MAX_WORKERS_LISTED:
         return "/".join(map(str, counts))
     return f"{counts[0]:,} each" if min(counts) == max(counts) else f"{min(counts):,} to {max(counts):,}"
-
-
-def _key_groups(verdict: Verdict) -> list[Group]:
-    """Return the other keys and the busiest ones. Unless the verdict is about them, that's the one with most work."""
-    if verdict.focus == "key":
-        return verdict.groups
-    keys = grouped(fullest(verdict.results).tasks, key_of) if verdict.results else {}
-    if len(keys) < 2:
-        return []
-    busiest = max(keys, key=lambda key: (sum(task.cost for task in keys[key]), len(keys[key])))
-    return [Group("", key_of, frozenset(keys) - {busiest}), Group("", key_of, frozenset([busiest]))]
-
-
-def csv_columns(verdict: Verdict) -> dict[str, Column]:
-    """Return the columns of the CSV file by name. Scripts rely on the names and order of the first fifteen."""
-    columns: dict[str, Column] = {
-        "done": lambda result: result.done,
-        "published": lambda result: result.published,
-        "workers": lambda result: result.workers,
-        "makespan_seconds": lambda result: result.makespan,
-        "ratio_to_greedy": lambda result: result.ratio,
-        "ratio_to_lower_bound": lambda result: result.bound_ratio,
-        "burst_median_seconds": lambda result: median(result.bursts) if result.bursts else None,
-        "waiting_median_seconds": lambda result: result.waiting_median,
-        "waiting_95_percent_seconds": lambda result: result.waiting_95,
-        "spread_jain": lambda result: result.spread,
-        "redelivered": lambda result: result.redelivered,
-        "done_twice": lambda result: result.done_twice,
-        "lost": lambda result: result.lost,
-        "throughput_tasks_per_second": lambda result: result.throughput,
-        "stranded": lambda result: result.stranded,
-        "out_of_order": lambda result: result.out_of_order if result.waits_by_key else None,
-        "winner": lambda result: int(result.is_among(verdict.winners)),
-    }
-    labels = list(dict.fromkeys(label for result in verdict.results for label in result.waits_by_class))
-    groups = {
-        f"class_{label}": Group("", class_of, frozenset([label])) for label in labels[:MAX_CLASS_COLUMNS]
-    }
-    groups.update(zip(("other_keys", "busiest_key"), _key_groups(verdict), strict=False))
-    for prefix, group in groups.items():
-        columns[f"{prefix}_waiting_median_seconds"] = partial(
-            _known_value, task_measure("median", "wait", group)
-        )
-        columns[f"{prefix}_waiting_95_percent_seconds"] = partial(
-            _known_value, task_measure("p95", "wait", group)
-        )
-    return columns
-
-
-# These follow the "workload" column, so that the position of every earlier column stays the same.
-LATER_CSV_COLUMNS: dict[str, Column] = {
-    "waiting_longest_seconds": partial(_known_value, LONGEST_WAIT),
-    "finish_95_percent_seconds": partial(_known_value, FINISH_TIE_BREAKERS[0]),
-    "finish_mean_seconds": partial(_known_value, FINISH_TIE_BREAKERS[1]),
-    "finish_longest_seconds": partial(_known_value, FINISH_TIE_BREAKERS[2]),
-    "speed_up": lambda result: result.facts.conditions.speed_up,
-}

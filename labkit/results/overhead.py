@@ -83,3 +83,8 @@ def without_overhead(times: TaskTimes, attempts: Sequence[Span], plan: PlannedTi
             finished.setdefault(task_id, end)
             total = max(total, end)
     return TaskTimes(ready, started, finished, total, times.burst_tasks)
+
+
+def overhead_text(seconds: float) -> str:
+    """Return the model's overhead as a phrase, such as "0.8 ms of overhead per delivery"."""
+    return f"{seconds * 1000:,g} ms of overhead per delivery" if seconds else "no overhead per delivery"

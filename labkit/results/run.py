@@ -7,7 +7,7 @@ import html
 import json
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from labkit.base.words import duration, plain, plural
 from labkit.errors import SavedRunError
@@ -18,6 +18,10 @@ from labkit.results.explanation.sentences import explain
 from labkit.results.explanation.text import Explanation
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import SIMULATED
+from labkit.results.task_frames import TaskColumns, task_frame
+
+if TYPE_CHECKING:
+    from pandas import DataFrame
 
 MAX_PROBLEMS_SHOWN = 3
 _OUTCOME_TEXTS = {Outcome.HANDED_OVER: "handed over (outcome unknown)", Outcome.UNKNOWN: "unaccounted for"}
@@ -59,6 +63,12 @@ class Run:
     def __post_init__(self) -> None:
         self._facts: RunFacts | None = None
         self._facts_source: tuple[object, ...] = ()
+        if self.loads.samples and self.loads.origin is None:
+            self.loads.origin = self.ledger.first_task_time()
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave the facts out of a pickle or a copy, because they can be computed again."""
+        return {**vars(self), "_facts": None, "_facts_source": ()}
 
     @property
     def facts(self) -> RunFacts:
@@ -93,6 +103,19 @@ class Run:
         ``summary`` and the charts, they are still in flight.
         """
         return self.ledger.counts()
+
+    def to_dataframe(self, per: Literal["task", "delivery"] = "task") -> DataFrame:
+        """Return a pandas DataFrame with one row per task, or per delivery.
+
+        A task has the columns ``task``, ``worker``, ``key``, ``task_class``, ``priority``, ``cost``, ``published``,
+        ``delivered``, ``started``, ``finished``, ``wait``, ``duration``, ``time_to_finish``, ``outcome``,
+        ``deliveries``, ``times_done`` and ``out_of_order``. Times are in seconds since the first task was published,
+        and unknown values are missing. The manual's page on pandas defines every column.
+        """
+        return task_frame(self._columns(), per)
+
+    def _columns(self) -> TaskColumns:
+        return TaskColumns(self.facts)
 
     def save(self, path: str | Path) -> Path:
         """Save the run as a JSON Lines file. Message bodies are not saved.
@@ -136,7 +159,7 @@ class Run:
                 if not isinstance(about, dict) or "run" not in about:
                     raise SavedRunError(f"{path} is not a saved run.", do=do)
                 ledger = ledger_file.from_lines(lines, str(path))
-            return cls(str(about["run"]), ledger, Loads.from_dict(about["loads"]), dict(about["about"]))
+            return cls(str(about["run"]), ledger, _saved_loads(about["loads"], path), dict(about["about"]))
         except (OSError, ValueError, TypeError, KeyError, RecursionError, OverflowError) as error:
             raise SavedRunError(f"{path} cannot be read as a run: {error}.", do=do) from error
 
@@ -173,6 +196,13 @@ class Run:
 
     def _labeled(self, text: str) -> str:
         return f"{SIMULATED}: {text}" if self.facts.conditions.simulated else text
+
+
+def _saved_loads(saved: Any, path: str | Path) -> Loads:
+    try:
+        return Loads.from_dict(saved)
+    except SavedRunError as error:
+        raise SavedRunError(f"{path}: {error.what}", do=error.do) from error
 
 
 def warning(counts: Counts) -> str:

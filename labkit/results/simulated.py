@@ -26,6 +26,7 @@ from labkit.results.conditions import Conditions
 from labkit.results.facts import RunFacts
 from labkit.results.fault_records import FaultRecord
 from labkit.results.run import Run
+from labkit.results.task_frames import Columns, TaskColumns, attributes
 from labkit.results.task_measures import TaskTimes
 from labkit.tasks import Task
 from labkit.tasks.schedule import bursts
@@ -67,6 +68,9 @@ class SimulatedWorkload:
         self.arrivals: Seconds = np.cumsum([0.0, *(task.delay for task in tasks[1:])])
         self.seconds: Seconds = np.array([task.cost for task in tasks], dtype=float) * pace
         self._groups: dict[object, frozenset[str]] = {}
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return SimulatedWorkload, (self.tasks, self.pace)
 
     def by_id(self, values: Seconds) -> dict[str, float]:
         """Return one value per task as a dictionary."""
@@ -122,6 +126,9 @@ class SimulatedFacts(RunFacts):
         self.was_busy = False
         self.disruptions = []
         self.connections = {name: ConnectionTimes([(0.0, math.inf)]) for name in team}
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return SimulatedFacts, (self._about, self.workload, self.replayed, self._team)
 
     def task_ids(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> frozenset[str]:
         return self.workload.task_ids(label_of, labels)
@@ -193,6 +200,47 @@ class SimulatedFacts(RunFacts):
                 yield time, kind, attempt.task_id, attempt.worker, None, tag
 
 
+class SimulatedColumns(TaskColumns):
+    """The columns of a replay. They equal what ``TaskColumns`` would compute from its ledger."""
+
+    facts: SimulatedFacts
+
+    def per_task(self) -> Columns:
+        workload = self.facts.workload
+        replayed = self.facts.replayed
+        columns = attributes(workload.tasks)
+        overtaken = self.facts.out_of_order if any(columns["key"]) else ()
+        once = np.ones(len(workload.ids), dtype=np.int64)
+        return columns | {
+            "task": workload.ids,
+            "worker": np.array(list(self.facts.conditions.speeds), dtype=object)[replayed.workers],
+            "published": workload.arrivals,
+            "delivered": replayed.delivered,
+            "started": replayed.started,
+            "finished": replayed.finished,
+            "wait": np.maximum(replayed.started - workload.arrivals, 0.0),
+            "duration": replayed.finished - replayed.started,
+            "time_to_finish": np.maximum(replayed.finished - workload.arrivals, 0.0),
+            "outcome": ["done"] * len(once),
+            "deliveries": once,
+            "times_done": once,
+            "out_of_order": [task_id in overtaken for task_id in workload.ids],
+        }
+
+    def per_delivery(self) -> Columns:
+        replayed = self.facts.replayed
+        order = np.lexsort((replayed.finished, replayed.started, replayed.delivered))
+        columns = {
+            name: np.asarray(column, dtype=object if isinstance(column, list) else None)[order]
+            for name, column in self.per_task().items()
+        }
+        return columns | {
+            "delivery": columns["deliveries"],
+            "redelivered": columns["deliveries"] > 1,
+            "ended": columns["finished"],
+        }
+
+
 class SimulatedRun(Run):
     """A run that the model worked out. It has no ``loads``, because no broker was there to count."""
 
@@ -211,3 +259,6 @@ class SimulatedRun(Run):
     @property
     def ledger(self) -> Ledger:  # type: ignore[override]
         return self._simulated.ledger
+
+    def _columns(self) -> SimulatedColumns:
+        return SimulatedColumns(self._simulated)

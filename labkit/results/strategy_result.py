@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from functools import cached_property
 from operator import attrgetter
 from typing import Any
 
+from labkit.base.words import plural
 from labkit.ledger.routing import DROPPING_SETTINGS
 from labkit.results.facts import RunFacts
 from labkit.results.run import Run
@@ -111,6 +112,13 @@ class Result:
         slots = [facts.conditions.slots_of(name) for name in facts.conditions.speeds]
         return with_ideal(result, facts.tasks, speeds, facts.conditions.seconds_per_dot, slots)
 
+    def __repr__(self) -> str:
+        return f"<Result {self.name!r}: {self.done:,} of {plural(self.total, 'task')} {self.facts.done_word}>"
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave the cached measures out of a pickle or a copy."""
+        return {field.name: getattr(self, field.name) for field in fields(self)}
+
     def is_among(self, results: Iterable[Result]) -> bool:
         """Return True if this exact object is in ``results``, even if others have the same name and numbers."""
         return any(self is result for result in results)
@@ -170,7 +178,7 @@ class Result:
 
     @property
     def times_to_finish(self) -> Waits:
-        """The median, mean, 95th-percentile and longest time from when a task was published until it finished."""
+        """The median, mean, percentiles and maximum of the time from publishing a task until it finished."""
         return self.facts.times.times_to_finish()
 
     @cached_property

@@ -21,6 +21,7 @@ class Waits:
         count: The number of tasks that were started.
         longest: The longest wait, in seconds.
         mean: The average wait, in seconds.
+        p99: The 99th percentile, in seconds.
     """
 
     median: float
@@ -29,15 +30,23 @@ class Waits:
     # Programs compare a result with Waits(median, p95, count).
     longest: float = field(default=0.0, compare=False)
     mean: float = field(default=0.0, compare=False)
+    p99: float = field(default=0.0, compare=False)
 
     @classmethod
     def from_seconds(cls, waits: Iterable[float]) -> Waits:
-        """Summarize individual waits. The 95th percentile uses the nearest rank, so it is always an actual wait."""
+        """Summarize individual waits. The percentiles use the nearest rank, so they are always actual waits."""
         ordered = sorted(waits)
         if not ordered:
             return cls(0.0, 0.0, 0)
-        p95 = ordered[math.ceil(0.95 * len(ordered)) - 1]
-        return cls(statistics.median(ordered), p95, len(ordered), ordered[-1], statistics.fmean(ordered))
+        count = len(ordered)
+        p95 = ordered[nearest_rank(95, count)]
+        p99 = ordered[nearest_rank(99, count)]
+        return cls(statistics.median(ordered), p95, count, ordered[-1], statistics.fmean(ordered), p99)
+
+
+def nearest_rank(percent: int, count: int) -> int:
+    """Return the index of a percentile among this many sorted values."""
+    return math.ceil(percent * count / 100) - 1
 
 
 @dataclass(frozen=True)

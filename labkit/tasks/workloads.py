@@ -227,10 +227,12 @@ class Recipe:
     Attributes:
         make: The function that creates the workload.
         example: An example value for each option, by name.
+        optional: The names of further options, which are best left out by default.
     """
 
     make: Callable[..., list[Task]]
     example: Mapping[str, Any]
+    optional: tuple[str, ...] = ()
 
     @property
     def name(self) -> str:
@@ -247,7 +249,7 @@ class Recipe:
         Raises:
             UsageError: If an option is unknown.
         """
-        checks.setting_names(f"The workload {self.name}", options, self.example, "option")
+        checks.setting_names(f"The workload {self.name}", options, [*self.example, *self.optional], "option")
         return options
 
     def code(self, options: Mapping[str, Any] | None = None) -> str:
@@ -266,7 +268,11 @@ WORKLOADS: dict[str, Recipe] = {
         Recipe(random, {"count": 24, "seed": 1, "low": 1, "high": 10}),
         Recipe(bursts, {"count": 24, "size": 6, "pause": 1.0, "cost": 2}),
         Recipe(steady, {"count": 24, "every": 0.2, "cost": 2}),
-        Recipe(poisson, {"count": 200, "mean": 1, "utilization": 0.8, "durations": "exponential", "seed": 1}),
+        Recipe(
+            poisson,
+            {"count": 200, "mean": 1, "utilization": 0.8, "durations": "exponential", "seed": 1},
+            ("spread",),
+        ),
     )
 }
 

@@ -15,6 +15,7 @@ from labkit.bench import (
     consumers,
     costs,
     curves,
+    frames,
     model,
     model_accuracy,
     overhead,
@@ -266,6 +267,14 @@ def test_the_model_and_simpy_replay_the_same_workload():
     ours = model.replay(arrivals, day.seconds * 8)
     assert (ours - arrivals).max() > 1
     assert ours == pytest.approx(model.replay_with_simpy(arrivals, day.seconds * 8))
+
+
+def test_the_growth_of_a_dataframe_s_time_compares_ten_times_the_tasks(monkeypatch):
+    assert all(result.value > 0 for result in frames.measure(None, 0.0002, 1).found)
+    monkeypatch.setattr(frames, "_seconds", lambda run, rounds: len(run.to_dataframe()) ** 2)
+    assert [(result.value, result.limit) for result in frames.measure(None, 0.0002, 1).found] == [
+        (100, 12)
+    ] * 2
 
 
 def test_a_study_s_speed_and_growth_are_measured():

@@ -52,8 +52,8 @@ def test_the_tasks_of_a_producer_that_died_are_never_published(lab, tmp_path, fa
         assert [cell.result for cell in table.rows["no worker"]] == ["never published"] * 43
         assert reason in repr(tables.task_history(run, unpublished[0]))
     comparison = Comparison((measure(finished, Strategy(), producer.workload, 1, 0),))
-    assert "7 of 50" in repr(comparison)
-    assert reason in " ".join(repr(comparison).split())
+    assert "7 of 50" in str(comparison)
+    assert reason in " ".join(str(comparison).split())
     timeline = charts.timeline(finished)
     assert timeline.title == "43 of 50 tasks were never published" and reason in timeline.sentence
     assert "finished only 7 of 50 tasks" in charts.comparison([finished]).title

@@ -3,7 +3,7 @@
 import json
 import re
 import shutil
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
@@ -13,8 +13,9 @@ from support.waiting import until
 
 from labkit.base import paths
 from labkit.compare import SCENARIOS, STRATEGIES, Strategy
+from labkit.compare.studies import running
 from labkit.errors import UsageError
-from labkit.playground import Playground, ScheduledFault, Settings, show
+from labkit.playground import Playground, ScheduledFault, Settings, curves_tab, show
 from labkit.playground.chart_gallery import ChartGallery, Drawing
 from labkit.playground.markup import TABS
 from labkit.playground.page import Page
@@ -393,6 +394,29 @@ def test_the_curves_tab_studies_the_current_setup(page):
     assert page.curves.download("csv").content.count(b"\n") == 1 + 2 * 4
     page.receive({"action": "set", "name": "speeds", "value": "2"})
     assert text(page, ".lkp-headline").startswith("Previous settings")
+
+
+@pytest.mark.parametrize("name", list(SCENARIOS))
+def test_every_scenario_s_defaults_give_a_curve(page, name):
+    enter(page, "scenario", name)
+    design = curves_tab._design(page.form.typed_settings(), page.curves.texts)
+    if design.obstacle:
+        assert running.racing_seconds(design, {}) < curves_tab.MAX_RUN_SECONDS
+        return
+    curves = running.simulate_points(replace(design, seeds=1), lambda *_: None)
+    lines = curves.samples[curves.quantity.column][:, :, 0]
+    assert (lines.max(axis=0) > 1.3 * lines.min(axis=0)).any()
+
+
+def test_the_curves_tab_draws_a_measure_of_one_class(page):
+    enter(page, "scenario", "short-behind-long")
+    press(page, "tab", "curves")
+    enter(page, "check", False)
+    enter(page, "measure", "wait-p99")
+    enter(page, "measured_class", "long")
+    assert drawn(page).quantity.column == "class_long_waiting_99_percent_seconds"
+    page.receive({"action": "set", "name": "workload", "value": "flood"})
+    assert drawn(page).quantity.column == "waiting_99_percent_seconds"
 
 
 def test_the_curves_tab_shows_why_a_study_can_t_run(page):

@@ -66,7 +66,7 @@ def test_names_and_classes_stay_text():
     assert "&lt;b&gt;fair &amp; square" in page
     assert "&lt;i&gt;{} tasks" in page
     assert "<i>" not in page
-    assert "\x1b" not in repr(comparison)
+    assert "\x1b" not in f"{comparison} {comparison!r}"
     assert "<b>Total time</b>: " in page.split("<details>")[1]
 
 
@@ -180,40 +180,41 @@ def test_every_column_of_the_csv_file_has_its_number(tmp_path):
         *({"cost": cost, "key": key, "task_class": "x", "delay": delay} for cost, key, delay in specs)
     )
     result = simulated("one", tasks, 2, speeds=[1, 1], assign=lambda index, task: int(index == 1))
-    assert csv_rows(Comparison((result,)), tmp_path) == [
-        {
-            "strategy": "one",
-            "done": "4",
-            "published": "4",
-            "workers": "2",
-            "makespan_seconds": "25.0",
-            "ratio_to_greedy": "1.041667",
-            "ratio_to_lower_bound": "1.041667",
-            "burst_median_seconds": "3.5",
-            "waiting_median_seconds": "0.0",
-            "waiting_95_percent_seconds": "1.0",
-            "spread_jain": "0.64",
-            "redelivered": "0",
-            "done_twice": "0",
-            "lost": "0",
-            "throughput_tasks_per_second": "0.16",
-            "stranded": "0",
-            "out_of_order": "1",
-            "winner": "1",
-            "class_x_waiting_median_seconds": "0.0",
-            "class_x_waiting_95_percent_seconds": "1.0",
-            "other_keys_waiting_median_seconds": "0.0",
-            "other_keys_waiting_95_percent_seconds": "0.0",
-            "busiest_key_waiting_median_seconds": "0.0",
-            "busiest_key_waiting_95_percent_seconds": "1.0",
-            "workload": "4 tasks",
-            "waiting_longest_seconds": "1.0",
-            "finish_95_percent_seconds": "5.0",
-            "finish_mean_seconds": "2.25",
-            "finish_longest_seconds": "5.0",
-            "speed_up": "1.0",
-        }
-    ]
+    (row,) = csv_rows(Comparison((result,)), tmp_path)
+    released = {
+        "strategy": "one",
+        "done": "4",
+        "published": "4",
+        "workers": "2",
+        "makespan_seconds": "25.0",
+        "ratio_to_greedy": "1.041667",
+        "ratio_to_lower_bound": "1.041667",
+        "burst_median_seconds": "3.5",
+        "waiting_median_seconds": "0.0",
+        "waiting_95_percent_seconds": "1.0",
+        "spread_jain": "0.64",
+        "redelivered": "0",
+        "done_twice": "0",
+        "lost": "0",
+        "throughput_tasks_per_second": "0.16",
+        "stranded": "0",
+        "out_of_order": "1",
+        "winner": "1",
+        "class_x_waiting_median_seconds": "0.0",
+        "class_x_waiting_95_percent_seconds": "1.0",
+        "other_keys_waiting_median_seconds": "0.0",
+        "other_keys_waiting_95_percent_seconds": "0.0",
+        "busiest_key_waiting_median_seconds": "0.0",
+        "busiest_key_waiting_95_percent_seconds": "1.0",
+        "workload": "4 tasks",
+        "waiting_longest_seconds": "1.0",
+        "finish_95_percent_seconds": "5.0",
+        "finish_mean_seconds": "2.25",
+        "finish_longest_seconds": "5.0",
+        "speed_up": "1.0",
+    }
+    assert [*row.items()][: len(released)] == [*released.items()]
+    assert (row["waiting_mean_seconds"], row["busiest_key_finish_mean_seconds"]) == ("0.25", "2.666667")
     plain = csv_rows(took(2.0), tmp_path)[0]
     assert (plain["out_of_order"], plain["burst_median_seconds"], plain["ratio_to_greedy"]) == ("", "", "")
 

@@ -35,6 +35,7 @@ from labkit.results.simulated import Replayed, Seconds
 
 # Seconds that a delivery or an acknowledgement takes between a worker and a broker on the same machine
 BROKER_DELAY = 0.0004
+OVERHEAD = 2 * BROKER_DELAY  # per delivery, with its acknowledgement
 STAGGER = 1e-6  # seconds between the first polls, or the subscriptions, of two workers
 # The kinds of events. At the same moment, a message is requeued before its consumer gets the next one.
 REQUEUE = 0

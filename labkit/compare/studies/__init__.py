@@ -6,5 +6,6 @@
 ``sampling``    runs and measures one point
 ``running``     simulates all points on all cores, or races them
 ``checking``    races a few short stretches, to check the model
+``files``       saves the samples, and loads them again
 ``study``       ties these together, and presents the result
 """

@@ -30,6 +30,7 @@ MIN_TASKS = 10
 MAX_TASKS = 3000  # of a race
 STRETCHES = 30  # among which the most typical one is chosen
 SHRINKING = 0.85  # of a stretch that takes too long, beyond what is needed in proportion
+TINY = 1e-6  # stands in for zero on a log scale
 TOO_LARGE = "The broker didn't check the model, because no point can be raced in about 30 s."
 
 
@@ -129,7 +130,7 @@ def _short_race(
     count = min(len(setup.tasks), MAX_TASKS)
 
     def race_of(stretch: Setup) -> ShortRace:
-        plan = plan_comparison(**stretch.arguments(), **options)
+        plan = plan_comparison(**stretch.arguments(), **options, overhead=stretch.overhead)
         # A total can only be drawn for all the tasks, which is worth some more overhead.
         shortest = (
             SHORTEST_TASK if curves.quantity.grows_with_tasks and plan.seconds > seconds else USUAL_TASK
@@ -137,7 +138,9 @@ def _short_race(
         speed_up = min(float(f"{task_seconds / shortest:.1g}"), plan.max_speed_up)
         reads_api = any(strategy.loads == "api" for strategy in setup.strategies)
         if speed_up > 1 and not reads_api and "speed_up" not in options:
-            plan = plan_comparison(**stretch.arguments(), **options, speed_up=speed_up)
+            plan = plan_comparison(
+                **stretch.arguments(), **options, overhead=stretch.overhead, speed_up=speed_up
+            )
         return ShortRace(position, stretch, plan, len(stretch.tasks) == len(setup.tasks))
 
     while count >= min(MIN_TASKS, len(setup.tasks)):
@@ -166,7 +169,8 @@ def _typical_stretch(design: Design, curves: Curves, position: int, setup: Setup
             except UsageError:  # the stretch lacks a class that a strategy needs
                 continue
             values = np.array([sample.get(column, np.nan) for sample in samples])
-            yield float(np.nan_to_num(np.abs(np.log(values / targets)).sum(), nan=np.inf)), start
+            ratios = np.maximum(values, TINY) / np.maximum(targets, TINY)
+            yield float(np.nan_to_num(np.abs(np.log(ratios)).sum(), nan=np.inf)), start
 
     _, start = min(distances(), default=(0.0, 0))
     first, *others = setup.tasks[start : start + count]

@@ -11,14 +11,15 @@ from typing import Any
 from labkit import tasks
 from labkit.base import checks
 from labkit.base.words import duration, listed, plural
-from labkit.compare import planning
+from labkit.compare import planning, task_attributes
 from labkit.compare.description import describe
 from labkit.compare.model import refusals
-from labkit.compare.scenarios import FOCUSES, Focus, Scenario
+from labkit.compare.model.dispatch import OVERHEAD
+from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import STRATEGIES, Strategy, checked_strategies
 from labkit.compare.studies import varied
-from labkit.compare.studies.quantities import deciding_quantity
-from labkit.compare.utilization import at_utilization, capacity_note, dots_per_second
+from labkit.compare.studies.quantities import check_class, deciding_quantity, measured_classes, parse_measure
+from labkit.compare.utilization import as_stream, at_utilization, capacity_note, dots_per_second
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import Fault
 from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity
@@ -29,10 +30,12 @@ from labkit.tasks.reading.recorded import RecordedWorkload
 
 DEFAULT_SEEDS = 10
 SIMULATED_TASKS = 5000  # unless the workload has a count
+STREAM_TASKS = 2000  # to which a scenario is lengthened, so that its queues can fill up
 MAX_SEEDS = 1000
 MAX_STRATEGIES = 12
 MAX_TASKS = 300_000_000  # of all runs together, which takes a laptop about ten minutes
 OTHER_WORKLOADS_COST = 10  # times as much as poisson per task
+HEAVY_SPREAD = 2  # with more, a few thousand lognormal durations tend to miss the longest ones
 RUN_COST = 1000  # in tasks, for setting up a run
 PROBE_TASKS = 200  # are enough to check the settings of a poisson workload
 # The warm-up is at least a tenth of the measured tasks, and at most twice as many.
@@ -50,6 +53,7 @@ class Setup:
     Attributes:
         warm_up: How many of the first tasks don't count.
         utilization: The utilization that the arrivals were timed for, or NaN if they weren't.
+        overhead: The model's seconds per delivery.
     """
 
     strategies: tuple[Strategy, ...]
@@ -61,6 +65,7 @@ class Setup:
     focus: str
     warm_up: int = 0
     utilization: float = math.nan
+    overhead: float = OVERHEAD
 
     def arguments(self) -> dict[str, Any]:
         """Return the arguments of ``compare`` and ``plan_comparison``."""
@@ -85,6 +90,8 @@ class Design:
         obstacle: Why the model can't simulate the study, or None if it can.
         quantity: The measure that decides who wins.
         model_notes: Sentences about what the model assumes for these strategies.
+        is_stream: Whether the tasks of ``base`` are repeated with random gaps.
+        splits_tasks: Whether the tasks are split into short and long ones, because the measure is about one of those.
     """
 
     base: Setup
@@ -96,6 +103,8 @@ class Design:
     title: str = ""
     quantity: Quantity = AVERAGE_WAIT
     model_notes: tuple[str, ...] = ()
+    is_stream: bool = False
+    splits_tasks: bool = False
 
     @property
     def is_poisson(self) -> bool:
@@ -105,7 +114,7 @@ class Design:
     @property
     def has_random_tasks(self) -> bool:
         """True if each seed has its own tasks."""
-        return self.pattern is not None and self.pattern.is_random
+        return self.is_stream or (self.pattern is not None and self.pattern.is_random)
 
     @property
     def has_random_routing(self) -> bool:
@@ -133,9 +142,15 @@ class Design:
 
     def setup(self, value: float, seed: int, max_tasks: int = refusals.MAX_TASKS) -> Setup:
         """Return the comparison at this value. Seeds count from 0, and ``max_tasks`` shortens a poisson workload."""
+        setup = self._with_tasks(value, seed, max_tasks)
+        if self.splits_tasks and len({task.cost for task in setup.tasks}) > 1:
+            return replace(setup, tasks=task_attributes.split_by_duration(setup.tasks))
+        return setup
+
+    def _with_tasks(self, value: float, seed: int, max_tasks: int) -> Setup:
         setup = self._without_tasks(value)
         options = self._options(value)
-        if self.has_random_tasks:
+        if "seed" in options:
             options["seed"] += seed
         # The arrivals follow the number of workers, but not a strategy's own varied setting.
         capacity = dots_per_second(self.base.strategies[0], setup.team, setup.pace)
@@ -146,6 +161,8 @@ class Design:
             return replace(setup, tasks=drawn, warm_up=warm_up, utilization=options["utilization"])
         if self.pattern is not None:
             setup = replace(setup, tasks=list(tasks.recipe(self.pattern.name)(**options)))
+        if self.is_stream:
+            setup = replace(setup, tasks=as_stream(setup.tasks, STREAM_TASKS, seed))
         if self.axis.name != "utilization":
             return setup
         utilization = poisson_arrivals.checked_utilization(value)
@@ -189,14 +206,20 @@ class Design:
 
     def _settling_tasks(self, value: float) -> float:
         """Return how many tasks it takes until a queue per worker no longer reflects its empty start, if ever."""
-        utilization = poisson_arrivals.checked_utilization(self._options(value)["utilization"])
+        options = self._options(value)
+        utilization = poisson_arrivals.checked_utilization(options.get("utilization", value))
+        if utilization >= 1:
+            return 0.0
         workers = len(self._without_tasks(value).team)
-        return RELAXATIONS * workers * utilization / (1 - utilization) ** 2 if utilization < 1 else 0.0
+        variability = max(1.0, (1 + poisson_arrivals.checked_spread(options.get("spread") or 0) ** 2) / 2)
+        return RELAXATIONS * workers * variability * utilization / (1 - utilization) ** 2
 
     def tasks_at(self, value: float) -> int:
         """Return how many tasks each run has at this value."""
         if self.is_poisson:
             return sum(self._poisson_size(value))
+        if self.is_stream:
+            return STREAM_TASKS
         return checks.whole("count", self._options(value).get("count", len(self.base.tasks)), 1)
 
     @property
@@ -215,10 +238,14 @@ class Design:
         base = self.base
         options = {key: value for key, value in self._options(0).items() if key not in (name, "seed")}
         if self.is_poisson:
-            parts = ["Poisson arrivals", f"{options['durations']} durations"]
+            has_spread = name == "spread" or options.get("spread") is not None
+            is_gamma = has_spread and options["durations"].lower() == "exponential"
+            parts = ["Poisson arrivals", f"{'gamma' if is_gamma else options['durations']} durations"]
             if "mean" in options:
                 parts[-1] += f" of {duration(options['mean'] * base.pace)}"
                 parts[-1] += "" if options["durations"].lower() == "constant" else " on average"
+            if options.get("spread") is not None:
+                parts[-1] += f" with a spread of {options['spread']:g}"
             if "count" in options:
                 parts.append(plural(options["count"], "task"))
             if "utilization" in options:
@@ -230,6 +257,8 @@ class Design:
             tasks_text = describe(base.tasks, [1.0], base.pace, 0.0, 1.0).removeprefix("1 worker processes ")
             tasks_text = tasks_text.partition(", published")[0] if name == "utilization" else tasks_text[:-1]
             parts = [f"{self.title}: {tasks_text}" if self.title else tasks_text]
+            if self.is_stream:
+                parts.append(f"repeated to {STREAM_TASKS:,} with random gaps")
         if name != "workers" and not all(strategy.workers or strategy.speeds for strategy in base.strategies):
             speeds = (
                 "" if set(base.team) == {1} else f" (speeds {'/'.join(f'{speed:g}' for speed in base.team)})"
@@ -242,21 +271,33 @@ class Design:
 
     def notes(self) -> Iterator[str]:
         """Yield what a reader has to know about the workload to interpret the curves."""
-        if self.is_poisson or self.axis.name == "utilization":
+        has_utilization = self.is_poisson or self.axis.name == "utilization"
+        if self.splits_tasks:
+            yield task_attributes.SPLIT_NOTE
+        if has_utilization:
             yield from capacity_note(self.base.strategies, self.base.team)
         if self.is_poisson and self.axis.name in ("workers", "mean"):
             yield "The arrival rate changes along the axis, so that the utilization stays the same."
-        if self.is_poisson and self.seeds > 1 and self._options(0)["durations"].lower() == "pareto":
-            yield "Pareto durations have rare, huge tasks that runs can miss, so averages and bands tend to be too low."
+        options = self._options(self.axis.values[-1])
+        durations = options.get("durations", "").capitalize()
+        is_heavy = durations == "Pareto" or (
+            durations == "Lognormal" and (options.get("spread") or 0) > HEAVY_SPREAD
+        )
+        if is_heavy and self.seeds > 1:
+            yield (
+                f"{durations} durations have rare, huge tasks that runs can miss,"
+                " so averages and bands tend to be too low."
+            )
         too_short = [
             value
-            for value in (self.axis.values if self.is_poisson and not self.base.faults else ())
+            for value in (self.axis.values if has_utilization and not self.base.faults else ())
             if self.tasks_at(value) < self._settling_tasks(value)
         ]
         if too_short:
             place = f" at {listed([*map(self.axis.text, too_short[:3])])}" if self.axis.name else ""
             place = "" if len(too_short) == len(self.axis.values) else place
-            yield f"The runs are too short for the queues to fill up{place}, so the waits may be too low. Raise count."
+            advice = " Raise count." if self.is_poisson else ""
+            yield f"The runs are too short for the queues to fill up{place}, so the waits may be too low.{advice}"
         if self.seeds > 1 and not (self.has_random_tasks or self.has_random_routing or self.obstacle):
             yield "These tasks aren't random, so every seed gives the same result."
 
@@ -275,8 +316,13 @@ def design_study(
     faults: Iterable[Fault] | None = None,
     focus: Focus | None = None,
     title: str | None = None,
+    measure: str | None = None,
+    overhead: float | None = None,
 ) -> Design:
-    """Check the arguments of ``study``, and return its design. Raise UsageError for an invalid or oversized study."""
+    """Check the arguments of ``study``, and return its design. Raise UsageError for an invalid or oversized study.
+
+    ``title`` only names the workload here.
+    """
     defaults = planning.defaults_of(scenario)
     chosen = checked_strategies(defaults.strategies if strategies is None else strategies)
     if len(chosen) > MAX_STRATEGIES:
@@ -289,7 +335,8 @@ def design_study(
     if isinstance(workload, RecordedWorkload):
         refusals.check_size(len(workload))
         pace = workload.seconds_per_dot(pace)
-    if workload is None and scenario is not None:
+    is_scenario = workload is None and scenario is not None
+    if is_scenario:
         workload = defaults.tasks()
         title = title or defaults.title
     text = POISSON if workload is None else workload if isinstance(workload, str) else ""
@@ -303,7 +350,8 @@ def design_study(
         pace=pace,
         latency=defaults.latency if latency is None else latency,
         faults=(faults,) if isinstance(faults, Fault) else tuple(faults),
-        focus=defaults.focus if focus is None else checks.one_of("focus", focus, FOCUSES),
+        focus=defaults.focus if focus is None else planning.checked_focus(focus),
+        overhead=OVERHEAD if overhead is None else overhead,
     )
     axis = varied.checked_axis(vary, chosen, pattern, pace)
     if axis.name == "workers" and len(set(base.team)) > 1:
@@ -313,7 +361,12 @@ def design_study(
     follows = varied.followers(axis.name, chosen) if is_own else [False] * len(chosen)
     design = Design(base, pattern, axis, tuple(follows), title=title or "")
     _check_size(design)
-    design = _probed(design)
+    design = _probed(design, measure)
+    if overhead is not None and design.obstacle:
+        do = "A real broker's overhead can't be changed, so leave out the overhead."
+        raise UsageError(design.obstacle.what, do=do, field="overhead")
+    if is_scenario and axis.name == "utilization" and len(base.tasks) < STREAM_TASKS and not design.obstacle:
+        design = replace(design, is_stream=True)
     if pattern and design.is_poisson and text and "count" not in text and not design.obstacle:
         design = replace(design, pattern=Pattern(POISSON, {**pattern.options, "count": SIMULATED_TASKS}))
     if seeds is None:
@@ -324,15 +377,26 @@ def design_study(
     return design
 
 
-def _probed(design: Design) -> Design:
+def _probed(design: Design, measure: str | None) -> Design:
     """Check every value, and plan the comparison at both ends of the axis to fill in the rest of the design."""
     for value in design.axis.values:
         design._without_tasks(value)
     ends = dict.fromkeys([design.axis.values[0], design.axis.values[-1]])
     setups = [design.setup(value, 0, PROBE_TASKS) for value in ends]
-    plans = [planning.plan_comparison(**setup.arguments(), simulated=True) for setup in setups]
+    plans = [
+        planning.plan_comparison(**setup.arguments(), simulated=True, overhead=setup.overhead)
+        for setup in setups
+    ]
+    quantity, label = (deciding_quantity(plans), "") if measure is None else parse_measure(measure)
+    is_by_duration = label in (task_attributes.SHORT, task_attributes.LONG)
+    if is_by_duration and not design.splits_tasks and not measured_classes(plans[0].tasks):
+        return _probed(replace(design, splits_tasks=True), measure)
+    axis = design.axis
+    for value, plan in zip(ends, plans, strict=True) if label else ():
+        changes_tasks = design.splits_tasks and axis.name in design._options(value)
+        check_class(label, plan.tasks, f" when {axis.name} is {axis.text(value)}" if changes_tasks else "")
     notes = [note for plan in plans for entry in plan.entries for note in (*plan.notes, *entry.layout.notes)]
-    design = replace(design, quantity=deciding_quantity(plans), model_notes=tuple(notes))
+    design = replace(design, quantity=quantity, model_notes=tuple(notes))
     try:
         for plan in plans:
             plan.check_model()

@@ -4,11 +4,63 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from labkit.base import checks
+from labkit.base.words import brief, some
 from labkit.compare.model.replay import simulated_result
 from labkit.compare.planning import ComparisonPlan
+from labkit.errors import UsageError
 from labkit.results import focus
+from labkit.results.comparison_records import MAX_CLASSES
 from labkit.results.curves.curves import AVERAGE_FINISH, AVERAGE_WAIT, OUT_OF_ORDER, TOTAL_TIME, Quantity
 from labkit.results.simulated import SimulatedWorkload
+from labkit.tasks import Task
+
+# The parts of a measure's name, with their words in a column's name and in a sentence
+TIMES = {"wait": ("waiting", "wait"), "finish": ("finish", "time to finish")}
+STATISTICS = {
+    "mean": ("mean", "average"),
+    "median": ("median", "median"),
+    "p95": ("95_percent", "95th-percentile"),
+    "p99": ("99_percent", "99th-percentile"),
+    "max": ("longest", "maximum"),
+}
+MEASURES = {
+    f"{time}-{statistic}": Quantity(f"{prefix}_{suffix}_seconds", f"{adjective} {noun}")
+    for time, (prefix, noun) in TIMES.items()
+    for statistic, (suffix, adjective) in STATISTICS.items()
+}
+
+
+def parse_measure(measure: object) -> tuple[Quantity, str]:
+    """Return the quantity for a string such as "wait-p99" or "finish-mean:long", and its class or ""."""
+    name, _, label = (part.strip() for part in str(measure).partition(":"))
+    quantity = MEASURES.get(name.lower().replace("_", "-"))
+    if quantity is None:
+        do = f"Use one of these: {', '.join(MEASURES)}. For one class of tasks, add its name, as in wait-p99:long."
+        raise checks.refused("measure", measure, do)
+    if label:
+        quantity = Quantity(
+            f"class_{label}_{quantity.column}", f"{quantity.noun} for {focus.class_name(label)}"
+        )
+    return quantity, label
+
+
+def measured_classes(tasks: Sequence[Task]) -> list[str]:
+    """Return the classes that have measures of their own."""
+    return list(filter(None, dict.fromkeys(map(focus.class_of, tasks))))[:MAX_CLASSES]
+
+
+def check_class(label: str, tasks: Sequence[Task], place: str) -> None:
+    """Raise UsageError unless the tasks have this class. ``place`` is "", or a phrase such as " when spread is 0"."""
+    classes = measured_classes(tasks)
+    if label in classes:
+        return
+    do = "Leave out the class. Tasks without one count as short or long, but only if their durations differ."
+    raise UsageError(
+        f"There are no measures for a class named {brief(label)} in this workload{place}.",
+        do=f"Use one of its classes: {some([*map(brief, classes)])}." if classes else do,
+        field="measure",
+    )
 
 
 def deciding_quantity(plans: Sequence[ComparisonPlan]) -> Quantity:

@@ -6,24 +6,27 @@ import math
 from collections.abc import Sequence
 
 import numpy as np
+import numpy.typing as npt
 
 from labkit.compare import task_attributes
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.layout import MAX_SIMULATED_QUEUES, ROUTING_SEED, BrokerFeatures
 from labkit.compare.model import refusals
-from labkit.compare.model.dispatch import BROKER_DELAY
 from labkit.compare.model.replay import replay, simulated_result
 from labkit.compare.studies.design import Design, Setup
+from labkit.compare.studies.quantities import measured_classes
 from labkit.compare.utilization import dots_per_second
-from labkit.results import comparison_table
+from labkit.results import comparison_records
 from labkit.results.comparison import Comparison
 from labkit.results.curves.curves import LOAD, TREND, WORK
 from labkit.results.simulated import Replayed, Seconds, SimulatedWorkload
+from labkit.results.task_measures import nearest_rank
 from labkit.tasks import Task
 from labkit.tasks.schedule import Schedule, jain, slot_speeds
 
 Sample = dict[str, float]  # by column; NaN where a measure doesn't apply
-NOT_MEASURES = ("winner", "speed_up")
+Groups = dict[str, npt.NDArray[np.bool_]]  # which tasks count, by the prefix of their columns
+NOT_MEASURES = ("strategy", "workload", "winner", "speed_up", "simulated")
 NEVER_IN_THE_MODEL = ("redelivered", "done_twice", "lost", "stranded", "missing")
 
 
@@ -53,6 +56,7 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
     strategies = [strategy.for_model()[0] for strategy in setup.strategies]
     tasks, _ = task_attributes.complete(setup.tasks, strategies)
     workload = SimulatedWorkload(tasks, setup.pace)
+    groups = _groups(tasks, setup.warm_up)
     ideals: dict[tuple[float, ...], tuple[float, float]] = {}
     samples = []
     results = []
@@ -61,7 +65,7 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
         layout = checked_layout(strategy, tasks, team, BrokerFeatures(), MAX_SIMULATED_QUEUES)
         refusals.check_strategy(strategy, layout)
         replayed = replay(
-            strategy, layout, team, workload, setup.latency + BROKER_DELAY, seed=ROUTING_SEED + seed
+            strategy, layout, team, workload, setup.latency + setup.overhead / 2, seed=ROUTING_SEED + seed
         )
         if not is_poisson:
             speeds = {f"worker-{number}": speed for number, speed in enumerate(team, 1)}
@@ -73,16 +77,15 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
         if capacity not in ideals:
             schedule = Schedule(tasks, capacity, setup.pace)
             ideals[capacity] = schedule.greedy(), schedule.lower_bound()
-        times = _times(workload.arrivals, replayed.started, replayed.finished, setup.warm_up)
+        times = _times(workload.arrivals, replayed.started, replayed.finished, groups)
         trend = _trend(workload.arrivals, replayed.started - workload.arrivals)
-        by_class = _class_waits(tasks, replayed.started - workload.arrivals, setup.warm_up)
-        samples.append({**_totals(replayed, slots, *ideals[capacity]), **times, **trend, **by_class})
+        samples.append({**_totals(replayed, slots, *ideals[capacity]), **times, **trend})
     return samples or samples_of(Comparison(tuple(results)), setup.warm_up)
 
 
 def samples_of(comparison: Comparison, warm_up: int = 0) -> list[Sample]:
     """Return the samples of a finished comparison, in the workload's own time."""
-    columns = {**comparison_table.csv_columns(comparison.verdict), **comparison_table.LATER_CSV_COLUMNS}
+    columns = comparison_records.columns_of(comparison.verdict)
     samples = []
     for result in comparison:
         sample = {"missing": float(result.missing)}
@@ -95,8 +98,9 @@ def samples_of(comparison: Comparison, warm_up: int = 0) -> list[Sample]:
             np.array([moments.get(task.id, math.nan) for task in result.facts.tasks]) * comparison.speed_up
             for moments in (result.facts.arrivals, times.ready, times.started, times.finished)
         )
+        groups = _groups(result.facts.tasks, warm_up)
         samples.append(
-            {**sample, **_times(ready, started, finished, warm_up), **_trend(scheduled, started - ready)}
+            {**sample, **_times(ready, started, finished, groups), **_trend(scheduled, started - ready)}
         )
     return samples
 
@@ -121,13 +125,23 @@ def _totals(replayed: Replayed, slots: Sequence[int], greedy: float, bound: floa
     }
 
 
-def _times(ready: Seconds, started: Seconds, finished: Seconds, warm_up: int) -> Sample:
-    """Return the measures of the tasks after the warm-up. NaN stands for "never"."""
-    waits = np.maximum(started - ready, 0.0)
-    sample = {WORK: _summary((finished - started)[warm_up:])["mean"]}
-    for prefix, seconds in (("waiting", waits), ("finish", finished - ready)):
-        for statistic, value in _summary(seconds[warm_up:]).items():
-            sample[f"{prefix}_{statistic}_seconds"] = value
+def _groups(tasks: Sequence[Task], warm_up: int) -> Groups:
+    """Return all tasks after the warm-up, and those of each class."""
+    counted = np.arange(len(tasks)) >= warm_up
+    groups = {"": counted}
+    for label in measured_classes(tasks):
+        groups[f"class_{label}_"] = counted & np.array([task.task_class == label for task in tasks])
+    return groups
+
+
+def _times(ready: Seconds, started: Seconds, finished: Seconds, groups: Groups) -> Sample:
+    """Return the measures of each group. NaN stands for "never"."""
+    times = {"waiting": np.maximum(started - ready, 0.0), "finish": finished - ready}
+    sample = {WORK: _summary((finished - started)[groups[""]])["mean"]}
+    for prefix, members in groups.items():
+        for time, seconds in times.items():
+            for statistic, value in _summary(seconds[members]).items():
+                sample[f"{prefix}{time}_{statistic}_seconds"] = value
     return sample
 
 
@@ -141,24 +155,15 @@ def _trend(scheduled: Seconds, waits: Seconds) -> Sample:
     return sample
 
 
-def _class_waits(tasks: Sequence[Task], waits: Seconds, warm_up: int) -> Sample:
-    """Return the waits of the short and the long tasks, if a strategy needed the tasks to have those classes."""
-    sample = {}
-    for label in (task_attributes.SHORT, task_attributes.LONG) if tasks[0].task_class else ():
-        summary = _summary(waits[warm_up:][[task.task_class == label for task in tasks[warm_up:]]])
-        for statistic in ("median", "95_percent"):
-            sample[f"class_{label}_waiting_{statistic}_seconds"] = summary[statistic]
-    return sample
-
-
 def _summary(seconds: Seconds) -> dict[str, float]:
     ordered = np.sort(seconds[~np.isnan(seconds)])
     count = len(ordered)
     if not count:
-        return dict.fromkeys(("mean", "median", "95_percent", "longest"), math.nan)
+        return dict.fromkeys(comparison_records.STATISTICS, math.nan)
     return {
         "mean": float(ordered.mean()),
         "median": float(ordered[(count - 1) // 2] + ordered[count // 2]) / 2,
-        "95_percent": float(ordered[math.ceil(0.95 * count) - 1]),
+        "95_percent": float(ordered[nearest_rank(95, count)]),
+        "99_percent": float(ordered[nearest_rank(99, count)]),
         "longest": float(ordered[-1]),
     }

@@ -6,16 +6,16 @@ import html
 import math
 import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from labkit.base import checks
 from labkit.base.progress import waiting
 from labkit.base.words import duration, plural
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
-from labkit.compare.studies import checking, running
+from labkit.compare.studies import checking, files, running
 from labkit.compare.studies.design import Design, design_study
 from labkit.errors import UsageError
 from labkit.lab import Lab
@@ -26,9 +26,12 @@ from labkit.results.curves.curves import Curves
 from labkit.tasks import Task
 
 if TYPE_CHECKING:
+    from pandas import DataFrame
+
     from labkit.charts import Chart
 
-FILES = ("curves.csv", "curves.png", "curves.svg")
+CHART_FILES = ("curves.png", "curves.svg")
+FILES = (files.TABLE_FILE, *CHART_FILES, files.SAMPLE_FILE)
 Reporter = Callable[
     [str, int, int], object
 ]  # is told what is being done, and how many of how many steps are over
@@ -41,6 +44,35 @@ class Study(Curves):
     ``points[value][strategy]`` has the numbers, by position: each point's ``estimates`` hold the ``mean``, ``low`` and
     ``high`` of every column of ``curves.csv``, and ``wins`` and ``settles`` say what the chart says.
     """
+
+    @classmethod
+    def load(cls, folder: str | Path) -> Study:
+        """Reopen a study that ``save`` or ``--save`` wrote. One from release 0.7 lacks the individual seeds.
+
+        Raises:
+            SavedRunError: If a file is missing or damaged. The message names it.
+        """
+        return cls._of(files.read(Path(folder)))
+
+    @classmethod
+    def _of(cls, curves: Curves) -> Study:
+        return cls(**{field.name: getattr(curves, field.name) for field in fields(curves)})
+
+    def to_dataframe(self, per: Literal["strategy", "seed"] = "strategy") -> DataFrame:
+        """Return a pandas DataFrame with one row per value and strategy, and the columns of ``curves.csv``.
+
+        With ``per="seed"``, each seed has a row of its own, without the confidence intervals. The manual's page on
+        pandas defines every column.
+
+        Raises:
+            UsageError: If you ask for the seeds of a study that was saved without them.
+        """
+        if checks.one_of("per", per, ("strategy", "seed")) == "strategy":
+            return tables.point_frame(self)
+        if self.summary and self.seeds > 1:
+            do = "Leave out per= for the averages, or run the study again."
+            raise UsageError("This study was saved without its individual seeds.", do=do, field="per")
+        return tables.seed_frame(self)
 
     @property
     def headline(self) -> str:
@@ -71,7 +103,9 @@ class Study(Curves):
         return charts.curves(self)
 
     def save(self, directory: str | Path) -> list[Path]:
-        """Write ``curves.csv`` and the chart, as PNG and SVG, to a folder. Return the paths of the files.
+        """Write ``curves.csv`` and the chart, as PNG and SVG, to a folder. Return the paths of these files.
+
+        The folder also gets ``study.json``, from which ``load`` restores every seed.
 
         The CSV file has a row for each value and strategy. Each measure of ``comparison.csv`` has a mean and the bounds
         ``_low`` and ``_high``, with times in the workload's own seconds. ``winner`` and ``settles`` are 1 or 0, but
@@ -80,15 +114,20 @@ class Study(Curves):
         from labkit import charts
 
         Path(directory).mkdir(parents=True, exist_ok=True)
-        table, *pictures = paths = [Path(directory) / name for name in FILES]
-        table.write_bytes(tables.as_csv(self).encode())
+        files.write(self, Path(directory))
+        pictures = [Path(directory) / name for name in CHART_FILES]
         chart = self.chart()
         for path in pictures:
             path.write_bytes(charts.to_bytes(chart, path.suffix[1:]))
-        return paths
+        return [Path(directory) / files.TABLE_FILE, *pictures]
+
+    def __str__(self) -> str:
+        return self.table()
 
     def __repr__(self) -> str:
-        return self.table()
+        strategies = "1 strategy" if len(self.labels) == 1 else f"{len(self.labels)} strategies"
+        values = f", {plural(len(self.axis.values), 'value')} of {self.axis.name}" if self.axis.name else ""
+        return f"<Study of the {self.quantity.noun}: {strategies}{values}, {plural(self.seeds, 'seed')}>"
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
         bundle = self.chart()._repr_mimebundle_()
@@ -112,12 +151,14 @@ def study(
     faults: Iterable[Fault] | None = None,
     focus: Focus | None = None,
     title: str | None = None,
+    measure: str | None = None,
+    overhead: float | None = None,
     on_progress: Callable[[str], object] = print,
 ) -> Study:
     """Find out when each strategy wins, and whether the difference is luck.
 
     Strategies are ranked by the average wait, or by the total time if all tasks arrive at once. With faults or workers
-    of different speeds, the average time to finish decides. ``focus`` chooses another measure.
+    of different speeds, the average time to finish decides. ``measure`` or ``focus`` overrides that.
 
     Varying ``utilization`` stretches the arrival times to suit the first strategy's workers. Varying ``workers`` keeps
     the utilization of ``poisson`` the same. Unless there are faults, ``poisson`` also gets a warm-up, which counts
@@ -135,6 +176,10 @@ def study(
         seeds: How many times to run each point. The default is 10 if the model simulates anything random, or else 1.
         lab: A ``Lab`` whose broker checks the model for about 30 s. If the model can't simulate the setup, such as one
             with faults, every point is raced there instead.
+        title: The chart's title, in place of the finding.
+        measure: What the curves show: ``wait`` or ``finish``, with ``-mean``, ``-median``, ``-p95``, ``-p99`` or
+            ``-max``, and optionally a class of tasks, as in ``"wait-p99"`` or ``"finish-mean:long"``.
+        overhead: The seconds that the model adds to each delivery, as for ``simulate``. Use 0 for a textbook queue.
         on_progress: Called with a time estimate before every point is raced.
 
     Raises:
@@ -159,6 +204,8 @@ def study(
         faults=faults,
         focus=focus,
         title=title,
+        measure=measure,
+        overhead=overhead,
     )
     if design.obstacle is not None:
         if lab is None:
@@ -166,7 +213,7 @@ def study(
                 design.obstacle.what, do="To race every point on the broker instead, pass lab=Lab()."
             )
         on_progress(racing_notice(design, running.racing_seconds(design, {})))
-    return run_with_progress(design, lab, {})
+    return replace(run_with_progress(design, lab, {}), title=checks.encodable(str(title or "")))
 
 
 def racing_notice(design: Design, seconds: float) -> str:
@@ -199,4 +246,4 @@ def run(design: Design, lab: Lab | None, options: Mapping[str, Any], report: Rep
     if curves.simulated and lab is not None:
         doing = "Checking the model on the broker for about 30 s"
         curves = checking.checked(design, curves, lab, options, lambda *steps: report(doing, *steps))
-    return Study(**{field.name: getattr(curves, field.name) for field in fields(curves)})
+    return Study._of(curves)

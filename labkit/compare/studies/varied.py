@@ -8,19 +8,24 @@ from dataclasses import fields, replace
 from typing import Any
 
 from labkit.base import checks
-from labkit.base.words import brief, plural
+from labkit.base.words import brief, numbered_twins, plural
 from labkit.compare.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.results.curves.curves import Axis
 from labkit.tasks.patterns import Pattern
 from labkit.tasks.typed_costs import parse_option
 from labkit.tasks.typed_durations import has_durations, split_values
-from labkit.tasks.workloads import DOTS, SECONDS, option_value
+from labkit.tasks.workloads import DOTS, SECONDS, WORKLOADS, option_value
 
 MAX_VALUES = 200
 GENERAL = ("utilization", "workers", "latency")
 IN_SECONDS = ("latency", "interval", "refresh", *SECONDS)
 EXAMPLE = "utilization=0.5,0.7,0.9"
+ADVICE = {
+    "seed": "Set the number of seeds instead.",
+    "durations": "Vary the spread of the poisson workload's durations instead, as in spread=0,0.5,1,2.",
+    "choices": "Add the strategy two-choices, which has that setting.",
+}
 PLACEHOLDER = 54321  # stands for "N" while a label is made
 
 
@@ -28,6 +33,7 @@ def variable_settings(strategies: Sequence[Strategy], pattern: Pattern | None) -
     """Return the names of the settings that can be varied."""
     options = pattern.options if pattern else {}
     of_workload = [name for name, value in options.items() if checks.is_number(value) and name != "seed"]
+    of_workload += WORKLOADS[pattern.name].optional if pattern else ()
     of_strategies = [
         field.name
         for strategy in strategies
@@ -50,9 +56,7 @@ def checked_axis(vary: Any, strategies: Sequence[Strategy], pattern: Pattern | N
     ((name, values),) = vary.items()
     names = variable_settings(strategies, pattern)
     if name not in names:
-        do = (
-            "Set the number of seeds instead." if name == "seed" else f"Use one of these: {', '.join(names)}."
-        )
+        do = ADVICE.get(name, f"Use one of these: {', '.join(names)}.")
         raise UsageError(
             f"{brief(name)} isn't a numeric setting that can be varied here.", do=do, field="vary"
         )
@@ -111,7 +115,4 @@ def line_labels(strategies: Sequence[Strategy], name: str, follows: Sequence[boo
             object.__setattr__(model, name, PLACEHOLDER)
         label = model.label.replace(f"{PLACEHOLDER:,}", "N").replace(f"{PLACEHOLDER}", "N")
         labels.append(label)
-    return tuple(
-        f"{label} ({labels[: index + 1].count(label)})" if labels.count(label) > 1 else label
-        for index, label in enumerate(labels)
-    )
+    return tuple(numbered_twins(labels))

@@ -75,7 +75,12 @@ class Axis:
     @property
     def heading(self) -> str:
         """The setting's name in a table or a chart."""
-        usual = {"latency": "One-way latency", "mean": "Mean duration", "count": "Number of tasks"}
+        usual = {
+            "latency": "One-way latency",
+            "mean": "Mean duration",
+            "count": "Number of tasks",
+            "spread": "Spread of durations",
+        }
         return usual.get(self.name, self.name.replace("_", " ").capitalize())
 
 
@@ -97,6 +102,13 @@ class Point(NamedTuple):
     wins: bool
     settles: bool
     complete: bool
+
+
+class Summary(NamedTuple):
+    """The points of a study whose individual seeds weren't saved."""
+
+    points: list[list[Point]]
+    seeds: int
 
 
 class Dot(NamedTuple):
@@ -126,6 +138,9 @@ class Curves:
         dots: The races that checked the model.
         tuned: The indices of the strategies whose own setting is varied.
         kinds: For each strategy, the name of the registered strategy that it's a variant of, or "".
+        title: The chart's title, or "" to use the finding.
+        overhead: The model's seconds per delivery, or None if the points were raced or the file didn't say.
+        summary: What ``curves.csv`` says, if that is all there is. ``samples`` then holds only the averages.
     """
 
     axis: Axis
@@ -139,11 +154,14 @@ class Curves:
     dots: tuple[Dot, ...] = ()
     tuned: tuple[int, ...] = ()
     kinds: tuple[str, ...] = ()
+    title: str = ""
+    overhead: float | None = None
+    summary: Summary | None = None
 
     @property
     def seeds(self) -> int:
         """How many times each point was run."""
-        return int(self.samples[self.quantity.column].shape[2])
+        return self.summary.seeds if self.summary else int(self.samples[self.quantity.column].shape[2])
 
     @property
     def columns(self) -> list[str]:
@@ -153,6 +171,8 @@ class Curves:
     @cached_property
     def points(self) -> list[list[Point]]:
         """For each value, the point of each strategy."""
+        if self.summary:
+            return self.summary.points
         return [
             [self._point(position, strategy) for strategy in range(len(self.labels))]
             for position in range(len(self.axis.values))
@@ -165,6 +185,10 @@ class Curves:
         The test is a paired t-test on a log scale. A lead of less than 2% (5% or 10% on the broker) doesn't count; for
         the average wait, that's a share of the time to finish.
         """
+        if self.summary:
+            return [
+                [strategy for strategy, point in enumerate(points) if point.wins] for points in self.points
+            ]
         leaders = []
         for position, samples in enumerate(self.samples[self.quantity.column]):
             contenders = [
@@ -211,6 +235,8 @@ class Curves:
 
     def settles(self, position: int, strategy: int) -> bool:
         """Return False if more work arrives than the workers can do, or if the waits grew throughout the runs."""
+        if self.summary:
+            return self.points[position][strategy].settles
         if self.samples[LOAD][position, strategy].mean() > 1 - 1e-9:
             return False
         waits = np.array([self.samples[fifth][position, strategy] for fifth in TREND])

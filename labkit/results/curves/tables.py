@@ -1,4 +1,4 @@
-"""Lay out a study's numbers as a table for the terminal, and as ``curves.csv``."""
+"""Lay out a study's numbers as a table for the terminal, as ``curves.csv``, and as a DataFrame."""
 
 from __future__ import annotations
 
@@ -7,15 +7,25 @@ import io
 import math
 import textwrap
 from statistics import median
+from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
+from labkit.base.frames import TEXT, data_frame, frame_of_rows
 from labkit.base.words import csv_text
+from labkit.results.comparison_records import DTYPES
 from labkit.results.curves.curves import Curves, Point, Quantity
 from labkit.results.phrases import one_line
 from labkit.results.table_text import text_table
 
+if TYPE_CHECKING:
+    from pandas import DataFrame
+
 NAME_WIDTH = 18  # characters of a strategy's name in a line
 UNITS = {"hours": 3600.0, "minutes": 60.0, "seconds": 1.0, "milliseconds": 0.001}
 MIN_UNITS = 5  # a unit is used once a value is this many of it
+SUFFIXES = ("", "_low", "_high")  # of the columns for an ``Estimate``
+FLAGS = {"winner": "bool", "settles": "boolean", "seeds": "int64", "simulated": "bool"}
 MARKS = {"*": "wins", "+": "backlog still growing", "!": "some tasks weren't done"}
 
 
@@ -82,26 +92,72 @@ def _number(value: float) -> str:
 
 def as_csv(curves: Curves) -> str:
     """Return a row for each value and strategy, with the mean and the bounds of every measure."""
-    setting = [curves.axis.name] if curves.axis.name else []
-    # A varied number of workers would otherwise appear twice.
-    columns = [column for column in curves.columns if column not in setting]
-    heads = [f"{column}{suffix}" for column in columns for suffix in ("", "_low", "_high")]
+    records = _records(curves)
     file = io.StringIO()
     writer = csv.writer(file)
-    writer.writerow([*setting, "strategy", *heads, "winner", "settles", "seeds", "simulated"])
-    for row in curves.points:
-        for point in row:
-            numbers = [number for column in columns for number in point.estimates[column]]
-            writer.writerow(
-                [
-                    *([point.value] if setting else []),
-                    csv_text(point.strategy),
-                    *("" if math.isnan(number) else f"{round(number, 6):.12g}" for number in numbers),
-                    int(point.wins),
-                    # Tasks that were never done leave no trace in the waits.
-                    int(point.settles) if point.complete else "",
-                    curves.seeds,
-                    int(curves.simulated),
-                ]
-            )
+    writer.writerow(records[0])
+    for record in records:
+        writer.writerow(
+            value if name == curves.axis.name else _csv_cell(value) for name, value in record.items()
+        )
     return file.getvalue()
+
+
+def point_frame(curves: Curves) -> DataFrame:
+    """Return the rows of ``curves.csv``."""
+    records = _records(curves)
+    return frame_of_rows(records, dict.fromkeys(records[0], "float64") | _key_dtypes(curves) | FLAGS)
+
+
+def seed_frame(curves: Curves) -> DataFrame:
+    """Return a row for each value, strategy and seed."""
+    positions, strategies, seeds = np.indices(curves.samples[curves.quantity.column].shape).reshape(3, -1)
+    measures = {column: curves.samples[column].ravel() for column in _measures(curves)}
+    keys = {
+        curves.axis.name: np.array(curves.axis.values)[positions],
+        "strategy": np.array(curves.labels, dtype=object)[strategies],
+        "seed": seeds + 1,
+    }
+    counts = {**DTYPES, "missing": "int64"}
+    dtypes = {column: counts.get(column, "float64") for column in measures}
+    return data_frame(keys | measures, _key_dtypes(curves) | {"seed": "int64"} | dtypes)
+
+
+def _key_dtypes(curves: Curves) -> dict[str, str]:
+    axis = curves.axis
+    is_whole = all(isinstance(value, int) for value in axis.values)
+    setting = {axis.name: "int64" if is_whole else "float64"} if axis.name else {}
+    return {**setting, "strategy": TEXT}
+
+
+def _measures(curves: Curves) -> list[str]:
+    # A varied number of workers would otherwise appear twice.
+    return [column for column in curves.columns if column != curves.axis.name]
+
+
+def _records(curves: Curves) -> list[dict[str, Any]]:
+    measures = _measures(curves)
+    return [
+        {
+            **({curves.axis.name: point.value} if curves.axis.name else {}),
+            "strategy": point.strategy,
+            **{
+                column + suffix: number
+                for column in measures
+                for suffix, number in zip(SUFFIXES, point.estimates[column], strict=True)
+            },
+            "winner": point.wins,
+            # Tasks that were never done leave no trace in the waits.
+            "settles": point.settles if point.complete else None,
+            "seeds": curves.seeds,
+            "simulated": curves.simulated,
+        }
+        for points in curves.points
+        for point in points
+    ]
+
+
+def _csv_cell(value: float | str | None) -> str:
+    if isinstance(value, str):
+        return csv_text(value)
+    return "" if value is None or math.isnan(value) else f"{round(value, 6):.12g}"

@@ -7,17 +7,27 @@ from itertools import groupby, product
 from statistics import median
 
 from labkit.base.words import duration, listed, plural, some
-from labkit.results.curves.curves import Curves, Dot, Point
+from labkit.results.curves.curves import WORK, Curves, Dot, Point
+from labkit.results.overhead import overhead_text
 from labkit.results.phrases import capitalized, quoted
 
 MAX_CLAUSES = 3  # of a headline
 MAX_LEADERS = 2  # that a headline names for one value
 MAX_RANGES = 3  # of values in one clause
-PLACES = {"utilization": "at {} utilization", "workers": "with {} workers", "latency": "at a latency of {}"}
+PLACES = {
+    "utilization": "at {} utilization",
+    "workers": "with {} workers",
+    "latency": "at a latency of {}",
+    "spread": "at a spread of {}",
+}
+NOTABLE_OVERHEAD = 0.01  # as a share of a task's duration
 
 
 def headline(curves: Curves) -> str:
     """Return the main finding, without a final period."""
+    if curves.summary:
+        # Without the seeds, nothing can be tested for significance.
+        return capitalized(f"{curves.quantity.noun} {_where(curves, range(len(curves.points)))}".rstrip())
     if len(curves.labels) == 1:
         return _single_line(curves)
     positions = range(len(curves.points))
@@ -172,8 +182,12 @@ def source(curves: Curves) -> str:
     """Return where the numbers come from."""
     origin = "Simulated" if curves.simulated else "Raced on RabbitMQ"
     if curves.seeds > 1:
-        return f"{origin} with {curves.seeds:,} seeds"
-    return f"{origin} once per point" if len(curves.points) > 1 else f"{origin} once"
+        origin += f" with {curves.seeds:,} seeds"
+    else:
+        origin += " once per point" if len(curves.points) > 1 else " once"
+    if curves.overhead is None:
+        return origin
+    return f"{origin} {'and' if curves.seeds > 1 else 'with'} {overhead_text(curves.overhead)}"
 
 
 def hints(curves: Curves) -> Iterator[str]:
@@ -198,9 +212,18 @@ def warnings(curves: Curves) -> Iterator[str]:
         yield f"The backlog was still growing for {overloaded}, so longer runs would have longer waits."
     if incomplete := _affected(curves, lambda point: not point.complete):
         most = plural(int(curves.samples["missing"].max()), "task")
-        yield f"Up to {most} per run went undone for {incomplete}; those numbers cover only the other tasks."
+        share = "Some tasks" if curves.summary else f"Up to {most} per run"
+        yield f"{share} went undone for {incomplete}; those numbers cover only the other tasks."
     if duplicates := _affected(curves, lambda point: point.estimates["done_twice"].mean > 0):
         yield f"Some tasks were done twice for {duplicates}."
+    if curves.overhead:
+        durations = curves.samples[WORK].mean(axis=2).min(axis=0)
+        strategy = int(durations.argmin())
+        if 0 < NOTABLE_OVERHEAD * durations[strategy] < curves.overhead:
+            yield (
+                f"The overhead is up to {curves.overhead / durations[strategy]:.0%} of the average task's duration for"
+                f" {quoted(curves.labels[strategy])}, so the results may differ from a textbook's, which has none."
+            )
 
 
 def _affected(curves: Curves, is_affected: Callable[[Point], bool]) -> str:

@@ -1,0 +1,45 @@
+"""Build the DataFrames that results hand over, without importing pandas any sooner."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from labkit.errors import UsageError
+
+if TYPE_CHECKING:
+    from pandas import DataFrame
+
+TEXT = "text"  # pandas 3's "str", which pandas 2 has only under another name
+
+
+def data_frame(columns: Mapping[str, Any], dtypes: Mapping[str, str]) -> DataFrame:
+    """Return the columns, which are lists or arrays, in the order of ``dtypes``. None becomes a missing value."""
+    try:
+        import pandas
+    except ModuleNotFoundError as error:
+        what = "to_dataframe() needs pandas, which isn't installed."
+        raise UsageError(what, do="Run `pip install pandas`.") from error
+
+    text = pandas.StringDtype(na_value=math.nan)
+    series = {
+        name: pandas.Series(columns[name], dtype=text if dtype == TEXT else dtype, copy=True)
+        for name, dtype in dtypes.items()
+    }
+    return pandas.DataFrame(series, copy=False)
+
+
+def frame_of_rows(rows: Sequence[Mapping[str, Any]], dtypes: Mapping[str, str]) -> DataFrame:
+    """Return the rows as a DataFrame. Whatever a row leaves out is a missing value."""
+    return data_frame({name: [row.get(name) for row in rows] for name in dtypes}, dtypes)
+
+
+def stacked(frames: Sequence[DataFrame], dtypes: Mapping[str, str]) -> DataFrame:
+    """Return the rows of all these frames, with the columns and types of ``dtypes``."""
+    import pandas
+
+    if not frames:
+        return frame_of_rows([], dtypes)
+    whole = pandas.concat(frames, ignore_index=True)
+    return data_frame({name: whole[name] for name in dtypes}, dtypes)

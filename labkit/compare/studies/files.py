@@ -1,0 +1,156 @@
+"""Save every sample of a study, and load a study again from its folder."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from labkit.compare.studies.varied import IN_SECONDS
+from labkit.errors import SavedRunError
+from labkit.results import saved_table
+from labkit.results.curves import text
+from labkit.results.curves.chance import Estimate
+from labkit.results.curves.curves import (
+    AVERAGE_FINISH,
+    AVERAGE_WAIT,
+    TOTAL_TIME,
+    Axis,
+    Curves,
+    Dot,
+    Point,
+    Quantity,
+    Summary,
+)
+from labkit.results.curves.tables import SUFFIXES, as_csv
+
+TABLE_FILE = "curves.csv"
+SAMPLE_FILE = "study.json"
+FORMAT = 1
+KIND = "study"
+ONLY_AVERAGES = (
+    f"This study comes from {TABLE_FILE} alone, which doesn't record the workload, the individual seeds, or which"
+    " measure decided the winners."
+)
+DAMAGE = (OSError, ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError)
+
+
+def write(curves: Curves, folder: Path) -> None:
+    """Write the table and, if the study has them, the samples."""
+    (folder / TABLE_FILE).write_bytes(as_csv(curves).encode())
+    if curves.summary:
+        (folder / SAMPLE_FILE).unlink(missing_ok=True)
+        return
+    saved = {"study": FORMAT, **asdict(curves)}
+    for column, samples in curves.samples.items():
+        cells = samples.astype(object)
+        cells[np.isnan(samples)] = None  # JSON has no NaN
+        saved["samples"][column] = cells.tolist()
+    (folder / SAMPLE_FILE).write_text(json.dumps(saved), encoding="utf-8")
+
+
+def read(folder: Path) -> Curves:
+    """Return the saved study. Raise SavedRunError, which names the file, if anything is missing or damaged."""
+    rows = saved_table.read_rows(folder / TABLE_FILE, KIND)
+    has_samples = (folder / SAMPLE_FILE).exists()
+    path = folder / (SAMPLE_FILE if has_samples else TABLE_FILE)
+    try:
+        curves = _from_samples(path) if has_samples else _from_table(rows)
+        # Whatever else is wrong must surface now, and not when the study is displayed.
+        " ".join(
+            [text.headline(curves), text.broker_check(curves), *text.hints(curves), *text.warnings(curves)]
+        )
+    except DAMAGE as error:
+        problem = f"{error} is missing" if isinstance(error, KeyError) else str(error)
+        raise saved_table.damaged(path, KIND, problem) from error
+    if len(rows) != len(curves.axis.values) * len(curves.labels):
+        raise saved_table.damaged(folder / TABLE_FILE, KIND, f"its rows don't match {SAMPLE_FILE}")
+    return curves
+
+
+def _from_samples(path: Path) -> Curves:
+    saved = json.loads(path.read_bytes())
+    if saved["study"] > FORMAT:
+        raise SavedRunError(f"{path} was saved by a later release.", do="Update the lab.")
+    curves = Curves(
+        Axis(
+            str(saved["axis"]["name"]),
+            tuple(map(_value, saved["axis"]["values"])),
+            float(saved["axis"]["seconds"]),
+        ),
+        tuple(map(str, saved["labels"])),
+        Quantity(*map(str, saved["quantity"])),
+        {column: np.array(cells, dtype=float) for column, cells in saved["samples"].items()},
+        description=str(saved["description"]),
+        notes=tuple(map(str, saved["notes"])),
+        simulated=bool(saved["simulated"]),
+        may_be_chance=bool(saved["may_be_chance"]),
+        dots=tuple(Dot(*dot) for dot in saved["dots"]),
+        tuned=tuple(map(int, saved["tuned"])),
+        kinds=tuple(map(str, saved["kinds"])),
+        title=str(saved["title"]),
+        overhead=None if saved["overhead"] is None else float(saved["overhead"]),
+    )
+    shape = (len(curves.axis.values), len(curves.labels), curves.seeds)
+    if any(samples.shape != shape for samples in curves.samples.values()):
+        raise ValueError("it doesn't have a sample for every value, strategy and seed")
+    return curves
+
+
+def _from_table(rows: Sequence[Mapping[str, str]]) -> Curves:
+    first_column = next(iter(rows[0]))
+    setting = "" if first_column == "strategy" else first_column
+    columns = [column for column in rows[0] if f"{column}_low" in rows[0]]
+    cells = {
+        (point.value, point.strategy): point for point in (_point(row, setting, columns) for row in rows)
+    }
+    values = tuple(sorted({value for value, _ in cells}))
+    labels = tuple(dict.fromkeys(label for _, label in cells))
+    if len(cells) < len(rows) or cells.keys() != set(product(values, labels)):
+        raise ValueError("it doesn't have one row for every value and strategy")
+    points = [[cells[value, label] for label in labels] for value in values]
+    means = {
+        column: np.array([[[point.estimates[column].mean] for point in row] for row in points])
+        for column in columns
+    }
+    quantities = [
+        quantity for quantity in (AVERAGE_WAIT, AVERAGE_FINISH, TOTAL_TIME) if _fits(quantity, points)
+    ]
+    return Curves(
+        Axis(setting, values, float(setting in IN_SECONDS)),
+        labels,
+        quantities[0] if quantities else AVERAGE_WAIT,
+        means,
+        notes=(ONLY_AVERAGES,),
+        simulated=bool(int(rows[0]["simulated"])),
+        summary=Summary(points, int(rows[0]["seeds"])),
+    )
+
+
+def _point(row: Mapping[str, str], setting: str, columns: Sequence[str]) -> Point:
+    return Point(
+        _value(saved_table.number(row[setting])) if setting else 0.0,
+        row["strategy"],
+        {
+            column: Estimate(*(saved_table.number(row[column + suffix]) for suffix in SUFFIXES))
+            for column in columns
+        },
+        wins=bool(int(row["winner"])),
+        settles=bool(int(row["settles"] or 1)),
+        complete=bool(row["settles"]),
+    )
+
+
+def _fits(quantity: Quantity, points: Sequence[Sequence[Point]]) -> bool:
+    """Return True if every winner is the best by this measure."""
+    bests = [min(row, key=lambda point: point.estimates[quantity.column].mean) for row in points]
+    return sum(point.wins for point in bests) == sum(point.wins for row in points for point in row)
+
+
+def _value(number: Any) -> float:
+    return int(number) if number == int(number) else float(number)

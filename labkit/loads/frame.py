@@ -1,0 +1,51 @@
+"""Lay out the management API's samples as a table, with the same numbers and gaps as the load chart."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any
+
+from labkit.base.frames import TEXT, frame_of_rows
+from labkit.loads.load import COUNTED
+from labkit.loads.loads import Loads, Sample
+from labkit.loads.series import LoadSeries
+
+if TYPE_CHECKING:
+    from pandas import DataFrame
+
+COUNTS = ("unacknowledged", "own_ready", "ready", "total_unacknowledged", *COUNTED, "raw_unacknowledged")
+DTYPES = {"seconds": "float64", "worker": TEXT, **dict.fromkeys(COUNTS, "Int64")}
+
+
+def loads_frame(loads: Loads) -> DataFrame:
+    """Return a row for each sample and worker."""
+    samples = sorted(loads.samples, key=attrgetter("time"))
+    origin = samples[0].time if loads.origin is None and samples else loads.origin or 0.0
+    # The chart starts at the origin, so the samples before it need a series of their own.
+    earlier = [sample for sample in samples if sample.time < origin]
+    rows = [
+        *_rows(earlier, LoadSeries(replace(loads, samples=earlier)), origin),
+        *_rows(samples[len(earlier) :], LoadSeries(loads, loads.origin), origin),
+    ]
+    return frame_of_rows(rows, DTYPES)
+
+
+def _rows(samples: list[Sample], series: LoadSeries, origin: float) -> Iterator[dict[str, Any]]:
+    for index, sample in enumerate(samples):
+        ready = series.ready.values[index]
+        queues: dict[str, Any] = {"seconds": sample.time - origin, "ready": ready}
+        if sample.api_depth is not None and ready is not None:
+            queues["total_unacknowledged"] = sample.api_depth.unacknowledged
+        if not sample.loads:
+            yield queues
+        for load in sample.loads:
+            row = {**queues, "worker": load.worker}
+            row["unacknowledged"] = series.workers[load.worker].values[index]
+            if series.queues:
+                row["own_ready"] = series.own[load.worker].values[index] if load.worker in series.own else 0
+            if not load.late or load.delivered:
+                row |= {name: getattr(load, name) for name in COUNTED}
+                row["raw_unacknowledged"] = load.unacknowledged
+            yield row
