@@ -8,6 +8,7 @@ from support.in_process import labkit
 
 from labkit.commands import arguments
 from labkit.commands.strategy_option import parse_strategies
+from labkit.compare import Study
 from labkit.compare.studies import checking, running, study
 
 OWN_STRATEGY = """
@@ -35,7 +36,14 @@ def test_the_curves_fit_a_screen_and_are_saved(no_broker, tmp_path):
     assert done.returncode == 0 and len(done.stdout.splitlines()) <= 24
     assert [(row["seeds"], row["winner"]) for row in rows(tmp_path)] == [("10", "0"), ("10", "1")] * 5
     assert int(rows(tmp_path)[0]["done"]) > 5000
-    assert {path.name for path in tmp_path.glob("curves.*")} == set(study.FILES)
+    assert {path.name for path in tmp_path.iterdir()} >= set(study.FILES)
+
+
+def test_the_measure_and_the_overhead_reach_the_saved_study(no_broker, tmp_path):
+    options = ["--workload", "1s,1s", "--workers", 1, "--measure", "wait-max", "--overhead", "100ms"]
+    assert labkit("compare", *options, "--seeds", 1, "--simulate", "--save", tmp_path).returncode == 0
+    saved = Study.load(tmp_path)
+    assert saved.to_dataframe()[saved.quantity.column].tolist() == pytest.approx([1.05, 1.15])
 
 
 def test_seeds_work_without_vary_and_details_add_the_other_measures(no_broker, tmp_path):
@@ -52,6 +60,8 @@ def test_seeds_work_without_vary_and_details_add_the_other_measures(no_broker, t
         "--vary workers=1,2 --vary latency=0,1",
         "--vary workers=1,2 --repeat 2",
         "--vary workers",
+        "--measure wait-p99",
+        "--overhead 0",
         "--seeds 2 --scenario crash --simulate",
         "--seeds 500 --scenario crash",
     ],
