@@ -65,7 +65,7 @@ def for_results(playground: Playground) -> Banner:
 
 def verdict_details(results: Comparison) -> str:
     """Return the verdict without its headline, and with advice that a user of the page can follow."""
-    return verdict_text.text(results.verdict, "playground").removeprefix(f"{results.headline}. ")
+    return verdict_text.text(results.verdict, "playground").removeprefix(f"{results.headline}.").lstrip()
 
 
 def _question(workload: Workload) -> str:

@@ -22,7 +22,6 @@ MAX_IN_HEADLINE = 2  # strategies that are named in one clause
 LARGE_GAP = 1.25  # the ratio between two times from which a title mentions them along with duplicates
 MAY_BE_CHANCE = "; the difference may be chance"
 NOTHING_LOST = "Nothing was lost. "
-NO_CAUSE = "The lab didn't find a single cause for the difference"
 
 
 def headline(verdict: Verdict) -> str:
@@ -353,12 +352,12 @@ def _doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
 
 
 def _cause(verdict: Verdict, measure: Measure, better: Result, worse: Result) -> str:
-    """Return why one strategy did worse, unless the verdict has already explained missing tasks or duplicates."""
+    """Return why one strategy did worse; "" if that's unclear, or if missing tasks or duplicates are the reason."""
     if verdict.incomplete or measure is DUPLICATES:
         return ""
     if isinstance(measure, Count):
-        return failure_causes.of_disorder(worse) or NO_CAUSE
-    return timing_causes.of_difference(measure, better, worse) or NO_CAUSE
+        return failure_causes.of_disorder(worse)
+    return timing_causes.of_difference(measure, better, worse)
 
 
 def _others(verdict: Verdict, measure: Measure, best: Result, named: Sequence[Result]) -> str:

@@ -8,6 +8,7 @@ from support.simulated_runs import scripted, simulated, workload
 
 from labkit.commands.compare_output import print_plan, print_results, print_saved
 from labkit.compare import SCENARIOS, Comparison, plan_comparison, simulate
+from labkit.playground.banner import verdict_details
 from labkit.results import circumstances
 
 SCREEN_LINES = 24
@@ -71,3 +72,11 @@ def test_saved_files_take_one_line_unless_details_are_wanted(tmp_path, capsys):
     assert capsys.readouterr().out == f"Saved 2 files in {tmp_path}\n"
     print_saved(paths, details=True)
     assert capsys.readouterr().out.split()[1:] == list(map(str, paths))
+
+
+def test_a_headline_that_needs_no_explanation_is_shown_once(capsys):
+    comparison = Comparison((simulated("a", workload(1, 1), 1),))
+    print_results(comparison)
+    headline, table = capsys.readouterr().out.strip().split("\n\n")
+    assert headline == comparison.text and table.startswith("Strategy")
+    assert verdict_details(comparison) == ""

@@ -141,7 +141,7 @@ def test_the_backlog_is_not_blamed_if_the_new_worker_had_as_much_to_choose_from(
 def test_no_cause_is_invented():
     comparison = simulated_runs.took(2.0, 3.0)
     assert cause(comparison[1], comparison[0]) == ""
-    assert "3.0 s. The lab didn't find a single cause for the difference. " in comparison.text
+    assert "3.0 s. The baseline is " in comparison.text
 
 
 # Individual tasks.
@@ -437,7 +437,7 @@ def test_a_task_that_simply_had_to_wait_its_turn_has_no_other_cause():
 def test_other_tasks_are_not_blamed_for_a_wait_behind_the_groups_own_tasks():
     tasks = workload({"cost": 3.0, "task_class": "long"}, *[{"cost": 2.0, "task_class": "short"}] * 5)
     short_first = simulated("b", tasks, 1, prefer=lambda task: -task.cost)
-    assert "The lab didn't find a single cause" in Comparison((simulated("a", tasks, 1), short_first)).text
+    assert "With “a”" not in Comparison((simulated("a", tasks, 1), short_first)).text
 
 
 def test_the_typical_burst_is_explained_rather_than_the_longest_task():

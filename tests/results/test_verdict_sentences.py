@@ -89,21 +89,19 @@ def test_a_single_strategy_has_no_baseline_and_no_goal():
     [
         (
             "ab",
-            "“a” and “b” cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. {cause} All 3 strategies"
+            "“a” and “b” cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. All 3 strategies"
             " took about 29.1 s overall.",
         ),
         (
             "abc",
-            "3 strategies cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. {cause} The tie is"
+            "3 strategies cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. The tie is"
             " between “a”, “b” and “c”. All 4 strategies took about 29.1 s overall.",
         ),
     ],
 )
 def test_several_winners_are_all_named(winners, expected):
     results = simulated("x", STREAM, 1, fetch=0.5), *named(winners, simulated("", STREAM, 1))
-    assert findings(*results) == expected.format(
-        cause="The lab didn't find a single cause for the difference."
-    )
+    assert findings(*results) == expected
 
 
 def test_a_baseline_that_wins_does_not_cut_anything():
