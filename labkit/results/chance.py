@@ -6,8 +6,10 @@ import math
 from collections.abc import Sequence
 from statistics import fmean
 
-from labkit.results.measures import FINISH_MEAN, TOTAL_TIME, Count, Measure
-from labkit.results.strategy_result import Result
+from labkit.faults import JOIN
+from labkit.results.measures import FINISH_MEAN, NOISE_SECONDS, TOTAL_TIME, Count, Measure
+from labkit.results.routing_causes import late_workers
+from labkit.results.strategy_result import Result, with_ideal
 
 # Divided by the square root of the number of tasks, these are the relative differences that chance rarely exceeds.
 # They come from simulating pairs of strategies whose order changes from seed to seed.
@@ -36,6 +38,8 @@ def _is_clear(measure: Measure, better: Result, worse: Result) -> bool:
         return False
     if isinstance(measure, Count):
         return True
+    if measure is TOTAL_TIME and _beats_any_routing(better, worse):
+        return True
     work = better.facts.work.values()
     count = len(measure.group.task_ids(better)) if measure.group else better.total
     spread = {TOTAL_TIME: TOTAL_TIME_SPREAD, FINISH_MEAN: AVERAGE_SPREAD}.get(measure, PERCENTILE_SPREAD)
@@ -45,3 +49,22 @@ def _is_clear(measure: Measure, better: Result, worse: Result) -> bool:
         # It's a matter of luck whether the longest task starts last.
         margin = max(margin, *work)
     return measure.value(worse) - measure.value(better) > margin
+
+
+def _beats_any_routing(better: Result, worse: Result) -> bool:
+    """Return True if only the routing of ``worse`` was random, and even the luckiest choices would have been slower."""
+    facts = worse.facts
+    conditions = facts.conditions
+    if is_random([better]) or worse.run.about.get("random_workload"):
+        return False
+    # The lower bound doesn't hold if a worker sped up, or if tasks arrived before the clock started.
+    if any(fault.kind != JOIN for fault in facts.faults) or facts.head_start > NOISE_SECONDS:
+        return False
+    late = late_workers(facts)
+    team = [name for name in conditions.speeds if name not in late]
+    if not team:
+        return False
+    speeds = [conditions.speeds[name] for name in team]
+    slots = [conditions.slots_of(name) for name in team]
+    bound = with_ideal(worse, facts.tasks, speeds, conditions.seconds_per_dot, slots).bound
+    return not TOTAL_TIME.is_noise(better.makespan, bound)

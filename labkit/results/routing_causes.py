@@ -34,12 +34,17 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> str:
     return cause and f"With {quoted(worse.name)}, {cause}"
 
 
+def late_workers(facts: RunFacts) -> list[str]:
+    """Return the workers that joined after the last task had been published, and finished nothing."""
+    idle = [newcomer.name for newcomer in activity.newcomers(facts) if not newcomer.finished]
+    last_published = max(facts.arrivals.values())
+    return [name for name in idle if facts.connections[name].connected[0][0] > last_published]
+
+
 def _late_newcomer(better: Result, worse: Result) -> str:
     if any(fault.kind != "join" for fault in worse.facts.faults):
         return ""
-    idle = [newcomer.name for newcomer in activity.newcomers(worse.facts) if not newcomer.finished]
-    last_published = max(worse.facts.arrivals.values())
-    late = [name for name in idle if worse.facts.connections[name].connected[0][0] > last_published]
+    late = late_workers(worse.facts)
     missed_work = sum(better.facts.busy_seconds.get(name, 0.0) for name in late)
     if not 0 < MAJORITY * (worse.makespan - better.makespan) * (worse.slots - len(late)) < missed_work:
         return ""
