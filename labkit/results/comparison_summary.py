@@ -7,7 +7,7 @@ from itertools import product
 from labkit.results import circumstances
 from labkit.results.comparison import Comparison
 from labkit.results.comparison_table import Row
-from labkit.results.measures import TOTAL_TIME
+from labkit.results.measures import TOTAL_TIME, largest_cost
 from labkit.results.verdict import Verdict
 
 # Rows that are shown unless they are zero for every strategy. The last two exist only if the teams differ.
@@ -52,6 +52,7 @@ def _deciding_headings(verdict: Verdict) -> set[str]:
         measures += [verdict.trade_off.gain, verdict.trade_off.cost]
     if verdict.doubt is not None:
         measures.append(verdict.doubt.measure)
-    measures += [verdict.advantage(*pair) for pair in product(verdict.winners, verdict.complete)]
+    for winner, other in product(verdict.winners, verdict.complete):
+        measures += [verdict.advantage(winner, other), largest_cost(winner, other, verdict.groups)]
     headings = {measure.heading for measure in measures if measure is not None}
     return headings | {"Done"} if verdict.incomplete else headings

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from statistics import median
+from statistics import fmean, median
 from typing import Literal
 
 from labkit.base.words import duration, plural
@@ -272,6 +272,26 @@ def tie_breakers_of(results: Sequence[Result]) -> list[Measure]:
     if any(result.facts.lost_broker for result in results):
         return []
     return [LONGEST_WAIT, *FINISH_TIE_BREAKERS] if _waits_are_known(results) else list(FINISH_TIE_BREAKERS)
+
+
+def largest_cost(result: Result, rival: Result, groups: Sequence[Group]) -> Measure | None:
+    """Return the time that grows by the largest factor from the rival to the result; None if none grows beyond a tie.
+
+    The candidates are the total time, the times to finish, and the waits of all tasks and of each group.
+    """
+    candidates = [TOTAL_TIME, FINISH_MEAN, FINISH_95]
+    statistics: list[Statistic] = ["longest", "median", "p95"]
+    for group in [None, *groups]:
+        candidates += [group_measure(statistic, [result, rival], group) for statistic in statistics]
+    # Any wait is many times as long as a wait of almost zero, so the average task sets the scale for short times.
+    min_scale = max(NOISE_SECONDS, fmean(result.facts.work.values()))
+
+    def growth(measure: Measure) -> float:
+        before = measure.value(rival)
+        return (measure.value(result) - before) / max(before, min_scale)
+
+    costs = [measure for measure in candidates if measure.beats(rival, result)]
+    return max(costs, key=growth, default=None)
 
 
 def _waits_are_known(results: Sequence[Result]) -> bool:

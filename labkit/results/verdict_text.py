@@ -13,7 +13,7 @@ from labkit.results import circumstances, failure_causes, timing_causes
 from labkit.results.chance import clear_lead, is_random, may_be_chance
 from labkit.results.circumstances import Audience, names
 from labkit.results.doubts import Doubt
-from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, group_measure
+from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, largest_cost
 from labkit.results.phrases import SIMULATED, capitalized, quoted
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import TradeOff, Verdict
@@ -241,12 +241,12 @@ def _win_against(verdict: Verdict, measure: Measure, best: Result, loser: Result
     else:
         yield NOTHING_LOST + finding if _is_reassuring(verdict) else finding
     yield _cause(verdict, measure, best, loser)
+    yield _cost(verdict, best, loser)
     if len(winners) > MAX_IN_HEADLINE:
         yield f"The tie is between {names(winners)}"
     if measure is not TOTAL_TIME and _all_tie(TOTAL_TIME, verdict.complete):
         yield f"{capitalized(_all_alike(TOTAL_TIME, verdict.complete, _everyone(verdict)))} overall"
     yield _others(verdict, measure, best, [*winners, loser])
-    yield from _side_effect(verdict, best, loser)
 
 
 def _gain(verdict: Verdict, measure: Measure, better: Result, worse: Result, about: str = "") -> str:
@@ -294,7 +294,7 @@ def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
     yield conclusion
     yield _cause(verdict, gain, leader, reference)
     yield _others(verdict, gain, leader, [*named, reference])
-    yield from _side_effect(verdict, leader, reference)
+    yield _cost(verdict, leader, reference, stated=cost if reference is rival else None)
 
 
 def _tie(verdict: Verdict) -> Iterator[str]:
@@ -386,22 +386,15 @@ def _others(verdict: Verdict, measure: Measure, best: Result, named: Sequence[Re
     return _clauses([result for result in verdict.complete if not result.is_among(named)], difference)
 
 
-def _side_effect(verdict: Verdict, best: Result, reference: Result) -> Iterator[str]:
-    """Yield who pays for a shorter typical wait: the other group, or an unlucky task of the favored one."""
-    if not verdict.groups:
-        return
-    favored, other = verdict.groups
-    measures = [
-        group_measure("median", verdict.results, other),
-        group_measure("longest", verdict.results, favored),
-    ]
-    increases = [
-        f"{measure.noun} rose from {measure.text(reference)} to {measure.text(best)}"
-        for measure in measures
-        if measure.beats(reference, best)
-    ]
-    if increases:
-        yield f"Going from {quoted(reference.name)} to {quoted(best.name)}, {', and '.join(increases)}"
+def _cost(verdict: Verdict, best: Result, reference: Result, stated: Measure | None = None) -> str:
+    """Return the largest cost of choosing ``best``; "" if there is none, or if it has already been ``stated``."""
+    cost = largest_cost(best, reference, verdict.groups)
+    if cost is None or (stated is not None and cost.noun == stated.noun):
+        return ""
+    return (
+        f"Going from {quoted(reference.name)} to {quoted(best.name)} came at a cost: {cost.noun} rose from"
+        f" {cost.text(reference)} to {cost.text(best)}"
+    )
 
 
 def _all_tie(measure: Measure, results: Sequence[Result]) -> bool:

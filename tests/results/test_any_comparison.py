@@ -4,6 +4,7 @@ import os
 import random
 import re
 from functools import cache
+from itertools import combinations
 
 import pytest
 from support.naive_measures import NaiveRun, statistic
@@ -304,6 +305,21 @@ def test_any_verdict_is_consistent_and_readable():
         assert reversed_order.winners == comparison.winners[::-1], seed
         outcomes.add(verdict.doubt.reason if verdict.doubt else reasons.index(True))
     assert outcomes >= {0, 1, "busy", "speed-up", "arrivals"} or len(SEEDS) < USUAL_SEEDS
+
+
+@pytest.mark.slow
+def test_a_winner_never_hides_a_much_longer_wait():
+    costly = 0
+    for seed in SEEDS:
+        for pair in combinations(comparison_for(seed).verdict.complete, 2):
+            comparison = Comparison(pair)
+            if len(comparison.winners) != 1 or any(result.facts.is_distorted for result in pair):
+                continue
+            loser, winner = sorted(pair, key=lambda result: result.is_among(comparison.winners))
+            if winner.longest_wait > 1.2 * loser.longest_wait + 0.1:
+                costly += 1
+                assert f"to “{winner.name}” came at a cost" in comparison.text, seed
+    assert costly or len(SEEDS) < USUAL_SEEDS
 
 
 @pytest.mark.slow

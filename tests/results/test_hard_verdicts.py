@@ -8,6 +8,7 @@ from support.simulated_runs import fault, in_turns, scripted, simulated, took, w
 
 from labkit.ledger import Kind
 from labkit.results import Comparison
+from labkit.results.comparison_summary import summary_table
 
 pytestmark = pytest.mark.quick
 
@@ -135,7 +136,8 @@ def test_unlucky_tasks_decide_only_if_the_group_is_large_enough_for_a_percentile
     )
     comparison = Comparison((simulated("shared", tasks, 3), fair))
     assert winners(comparison) == names
-    assert "the longest wait for the other customers rose from 2.0 s to 4.5 s." in comparison.text
+    cost = "the longest wait for the other customers rose from 2.0 s to 4.5 s."
+    assert (cost if names else "95th-percentile wait of 4.") in comparison.text
 
 
 # The goal and the baseline.
@@ -452,3 +454,18 @@ def test_which_tasks_an_outage_catches_does_not_break_a_tie(outage, names):
         return scripted(name, workload(1.0, 1.0, 1.0), attempts, events, late={"Ben": 7.5})
 
     assert winners(Comparison((interrupted("a", 1), interrupted("b", 8)))) == names
+
+
+@pytest.mark.parametrize("focus", ["time", "finish"])
+def test_the_verdict_says_that_shortest_first_starves_a_long_task(focus):
+    tasks = workload(1.0, 5.0, *[{"cost": 1.0, "delay": 1.0}] * 40)
+    in_order = simulated("a", tasks, 1, about={"focus": focus})
+    comparison = Comparison((in_order, simulated("b", tasks, 1, prefer=lambda task: -task.cost)))
+    assert winners(comparison) == ["b"]
+    assert "the longest wait rose from 5.0 s to 41 s" in comparison.text
+    assert "Longest wait" in summary_table(comparison, 80)
+
+
+def test_a_winner_that_is_worse_at_nothing_has_no_cost():
+    tasks = workload(*[1.0] * 6)
+    assert "cost" not in Comparison((simulated("a", tasks, 1), simulated("b", tasks, 2))).text

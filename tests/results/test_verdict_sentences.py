@@ -134,14 +134,14 @@ def test_a_winner_that_was_slightly_slower_is_not_said_to_have_finished_first():
     )
 
 
-def test_keeping_the_order_wins_if_it_costs_nothing():
+def test_keeping_the_order_wins_if_it_takes_no_longer():
     overtaking = simulated("a", ORDERED, 2, about=BY_ORDER)
     in_order = simulated("b", ORDERED, 2, assign=lambda index, task: int(index == 2))
     assert findings(overtaking, in_order) == (
         "“b” kept every task in order, while “a” finished 1 task out of order. With “a”, tasks with the same key"
         " went to"
-        " different workers, so worker-2 could finish task 2 before worker-1 had finished task 1. Both strategies took"
-        " about 1.5 s overall."
+        " different workers, so worker-2 could finish task 2 before worker-1 had finished task 1. Going from “a” to “b”"
+        " came at a cost: the longest wait rose from 0.50 s to 1.0 s. Both strategies took about 1.5 s overall."
     )
 
 
@@ -186,8 +186,8 @@ def test_a_trade_off_gives_its_gain_against_the_baseline():
         " overall instead of 3.3 s. That's a trade-off, so there's no overall winner. With “prefetch 1”, task 42,"
         " one of"
         " the short tasks, waited 1.6 s while the workers were mostly busy with 8 long tasks. “priority queue” had a"
-        " median wait of 0.53 s for short tasks and took 3.3 s. Going from “prefetch 1” to “reserved workers”, the"
-        " median wait for long tasks rose from 1.0 s to 1.5 s."
+        " median wait of 0.53 s for short tasks and took 3.3 s. Going from “prefetch 1” to “reserved workers”"
+        " came at a cost: the longest wait for long tasks rose from 2.0 s to 3.0 s."
     )
     alone = simulated("alone", prefetch.facts.tasks, 1)
     assert findings(alone, prefetch, priority, reserved).startswith(
