@@ -5,7 +5,7 @@ Most scripts need ``loads`` (each worker's load over time), ``timeline`` (which 
 individual lessons and to the planner.
 
 Each chart function returns a ``Chart``, whose title states the finding. A notebook displays it automatically. In a
-script, call its ``savefig`` method to write a file, or pass it to ``to_bytes``.
+script, call its ``show`` method to open a window or ``savefig`` to write a file, or pass it to ``to_bytes``.
 """
 
 from typing import TYPE_CHECKING

@@ -10,6 +10,7 @@ from labkit.base import checks
 from labkit.base.words import listed
 from labkit.charts.chart import Chart, Style
 from labkit.charts.colours import INK, NEUTRAL, PAPER
+from labkit.charts.look import own_style
 
 ROW_HEIGHT = 0.62  # inches
 EQUAL_FACTOR = 1.05  # within it two amounts are called the same
@@ -18,6 +19,7 @@ TIME_UNITS = ("seconds", "s", "milliseconds", "ms", "minutes")
 RATE_ENDINGS = ("per second", "a second", "/s")
 
 
+@own_style()
 def amounts(measured: Mapping[str, float | Sequence[float]], unit: str, title: str = "") -> Chart:
     """Draw a bar chart that compares a few measurements.
 

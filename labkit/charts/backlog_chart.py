@@ -3,53 +3,83 @@
 from __future__ import annotations
 
 import math
-from typing import Any
+from functools import partial
+from typing import Any, overload
 
+from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
 from labkit.base.words import plural
 from labkit.charts import colours
-from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style, empty_chart
-from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
+from labkit.charts.chart import BROKER_DOWN, MIN_HEIGHT_SHARE, Chart, Panel, Size, Style
+from labkit.charts.chart_input import ChartInput, Runs, run_names, with_names
 from labkit.charts.colours import ALARM, DEEP_BLUE, DEEP_ORANGE, FAINT, GREY, PAPER, TROUBLE
+from labkit.charts.comparison_frame import headings_of, inputs_of
+from labkit.charts.target import AnyAxes, Surface, Target, render
 from labkit.charts.text_metrics import width_of
-from labkit.charts.time_scale import TimeScale
+from labkit.charts.time_scale import SHORT_TIME_LABEL, TIME_LABEL, TimeScale
 from labkit.charts.trouble_text import disconnects, trouble
+from labkit.results.comparison import Comparison
 
 READY = Style("ready", colours.READY)
 UNACKED = Style("unacknowledged", colours.UNACKNOWLEDGED, "//")
 LETTER_COLOURS = {READY.colour: DEEP_BLUE, UNACKED.colour: DEEP_ORANGE}  # dark enough for text
-PANEL_HEIGHT, PANEL_WIDTH = 2.7, 7.0  # inches; the width is about that
+DASHES = {READY: "-", UNACKED: (0, (4, 1.5))}
+PANEL_HEIGHT = 2.7  # inches
+LABELS_WIDTH = 3.0  # inches beside a panel, roughly
 HEADROOM = 1.16  # the axis as a multiple of the highest value, so that its label has room
 EVENT_LINE = 0.3  # inches of each line of events above a panel
 MOST_EVENT_LINES = 4
 LABEL_DISTANCE = 0.27  # inches between two labels
 
 
-def backlog(runs: Runs) -> Chart:
+@overload
+def backlog(
+    runs: Runs | Comparison, *, ax: None = None, title: str | None = None, figsize: Size | None = None
+) -> Chart: ...
+@overload
+def backlog(runs: Runs | Comparison, *, ax: AnyAxes, title: str | None = None) -> AnyAxes: ...
+def backlog(
+    runs: Runs | Comparison, *, ax: object = None, title: str | None = None, figsize: Size | None = None
+) -> object:
     """Draw the number of ready and unacknowledged messages over time. Each dot is one sample from the broker.
 
     Args:
-        runs: A run, or a list or dictionary of runs to draw one below the other on the same axes.
+        runs: A run, a comparison, or a list or dictionary of runs to draw one below the other on the same scale.
+        ax: The matplotlib axes to draw on, in your own style. For several runs, pass one for each.
+        title: Your own title, or "" for none.
+        figsize: The chart's width and height, in inches.
+
+    Returns:
+        The chart, or ``ax`` if you passed it.
 
     Raises:
-        UsageError: If ``runs`` is anything else.
+        UsageError: If an argument is invalid, or if you pass both ``ax`` and ``figsize``.
     """
-    given = chart_inputs(runs)
+    given = inputs_of(runs)
+    draw = partial(_backlog, given, headings_of(runs, given))
+    return render(draw, runs=len(given), ax=ax, title=title, figsize=figsize)
+
+
+def _backlog(given: list[ChartInput], names: list[str], target: Target) -> Surface:
     courses = [_Course(run) for run in given]
     if not any(course.drawable for course in courses):
         problem = next((run.loads.problem for run in given if run.loads.problem), "")
         asked = any(run.loads.samples for run in given)
         once = "The run ended before the queue was sampled a second time."
         reason = problem or (once if asked else "The queue wasn't sampled in this run.")
-        return empty_chart(
+        if given and not asked and all(run.facts.conditions.simulated for run in given):
+            reason = "A simulated run has no broker to sample."
+        return target.empty(
             "There is no backlog to show", f"There are too few samples to draw a curve. {reason}"
         )
     if len(courses) == 1:
-        return _draw(courses, courses[0].title(), courses[0].sentence(), [""])
-    heads = with_names(given, [course.title() for course in courses])
+        return _draw(courses, courses[0].title(), courses[0].sentence(), names, target)
+    heads = [f"{name}: {course.title()}" for name, course in zip(names, courses, strict=True)]
     text = " ".join(with_names(given, [course.sentence() for course in courses]))
-    return _draw(courses, _title_of_several(run_names(given), courses), text, heads)
+    return _draw(
+        courses, _title_of_several(run_names(given), courses), text, names if target.axes else heads, target
+    )
 
 
 def _title_of_several(names: list[str], courses: list[_Course]) -> str:
@@ -127,30 +157,39 @@ class _Course:
         return f"peaked at {peak:,} {when} and ended at {values[-1]:,}"
 
 
-def _draw(courses: list[_Course], title: str, text: str, heads: list[str]) -> Chart:
+def _draw(courses: list[_Course], title: str, text: str, heads: list[str], target: Target) -> Surface:
     end = max((course.times[-1] for course in courses if course.drawable), default=1.0) or 1.0
     most = max((value for course in courses for value in course.ready + course.unacked), default=0) or 1
-    chart = Chart(title, text)
+    chart = target.surface(title, text)
     time_scale = TimeScale(course.history.facts for course in courses)
     chart.caveat(time_scale.note)
-    for panel, course, head in zip(chart.panels(len(courses)), courses, heads, strict=True):
+    panels = chart.panels(len(courses))
+    # The labels are placed before the layout, so the size of a panel is an estimate.
+    width = chart.width - LABELS_WIDTH
+    height = PANEL_HEIGHT * (MIN_HEIGHT_SHARE if target.format.figsize else 1)
+    if target.axes:
+        width, height = panels[0].inches
+        chart.key(Line2D([], [], **_line_style(style)) for style in DASHES)
+    for panel, course, head in zip(panels, courses, heads, strict=True):
         panel.set(xlim=(0, end), ylim=(0, most * HEADROOM))
         panel.yaxis.set_major_locator(MaxNLocator(nbins=4, integer=True))
         panel.yaxis.set_major_formatter("{x:,.0f}")
         panel.grid(axis="y", color=FAINT)
-        time_scale.set_ticks(panel, end)
-        panel.foot("Time since the first task was published")
+        time_scale.set_ticks(panel, end, width=width)
+        panel.foot(SHORT_TIME_LABEL if target.axes else TIME_LABEL)
+        if target.axes:
+            panel.name_y("Messages")
         for start, stop in course.history.downtimes:
             panel.axvspan(start, stop, **BROKER_DOWN)
         if course.drawable:
-            _draw_curves(panel, course, most * HEADROOM / PANEL_HEIGHT)
+            _draw_curves(panel, course, most * HEADROOM / height, has_end_labels=not target.axes)
         else:
             panel.write(end / 2, most / 2, "too few samples", color=GREY, ha="center")
-        panel.head(head, pad=6 + 72 * EVENT_LINE * _draw_events(panel, course, end))
+        panel.head(head, pad=6 + 72 * EVENT_LINE * _draw_events(panel, course, end, width))
     return chart.arrange(PANEL_HEIGHT * len(courses))
 
 
-def _draw_events(panel: Panel, course: _Course, end: float) -> int:
+def _draw_events(panel: Panel, course: _Course, end: float, panel_width: float) -> int:
     """Write above the panel what happened, and return in how many lines."""
     history = course.history
     down = [
@@ -162,7 +201,7 @@ def _draw_events(panel: Panel, course: _Course, end: float) -> int:
         share = at / end
         side = "left" if share < 0.25 else "right" if share > 0.75 else "center"
         width = width_of(words, bold=True)
-        left = share * PANEL_WIDTH - width * {"left": 0.0, "center": 0.5, "right": 1.0}[side]
+        left = share * panel_width - width * {"left": 0.0, "center": 0.5, "right": 1.0}[side]
         line = next((number for number, last in enumerate(line_ends) if last < left), len(line_ends))
         if line < MOST_EVENT_LINES:  # else the sentence has to do
             line_ends[line : line + 1] = [left + width + 0.2]
@@ -172,18 +211,22 @@ def _draw_events(panel: Panel, course: _Course, end: float) -> int:
     return len(line_ends)
 
 
-def _draw_curves(panel: Panel, course: _Course, inch: float) -> None:
+def _line_style(style: Style) -> dict[str, Any]:
+    return {"color": style.colour, "linewidth": 3, "linestyle": DASHES[style], "label": style.label}
+
+
+def _draw_curves(panel: Panel, course: _Course, inch: float, has_end_labels: bool) -> None:
     """Draw both curves with their labels; ``inch`` is one in messages."""
     ends, peaks = [], []
-    for style, values, line in ((READY, course.ready, "-"), (UNACKED, course.unacked, (0, (4, 1.5)))):
+    for style, values in ((READY, course.ready), (UNACKED, course.unacked)):
         ends.append((values[-1], style))
-        if not any(values) and style is READY and any(course.unacked):
+        if has_end_labels and not any(values) and style is READY and any(course.unacked):
             continue
         fill: dict[str, Any] = {"facecolor": style.colour, "edgecolor": style.colour, "hatch": style.hatch}
         times, numbers = _with_gaps(course, values)
         panel.fill_between(times, numbers, step="post", alpha=0.22, zorder=1, linewidth=0, **fill)
         curve: dict[str, Any] = {"color": style.colour, "zorder": 2, "clip_on": False}
-        panel.step(times, numbers, where="post", linewidth=3, linestyle=line, **curve)
+        panel.step(times, numbers, where="post", **(curve | _line_style(style)))
         panel.plot(course.times, values, "o", markersize=6, **curve)
         most, at = max(values), course.times[values.index(max(values))]
         # At its end the curve has a label anyway.
@@ -194,6 +237,8 @@ def _draw_curves(panel: Panel, course: _Course, inch: float) -> None:
         both = number and abs(most - peaks[0][1]) < LABEL_DISTANCE * inch and at == peaks[0][0]
         right = width_of(f"{peaks[0][1]:,}", bold=True) + 0.15 if both else 0.0
         panel.write(at, most, f"{most:,}", right, 0.08, weight="bold", va="bottom", zorder=4, bbox=ground)
+    if not has_end_labels:
+        return
     # The labels at the ends stand above each other, even if the curves end close together.
     (low, first), (high, second) = sorted(ends, key=lambda end: end[0])
     heights = [max(low, 0.1 * inch)]

@@ -6,13 +6,15 @@ tests check that their colors agree with it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
+import numpy as np
 from matplotlib.artist import Artist
+from matplotlib.axes import Axes
 from matplotlib.collections import Collection
-from matplotlib.colors import to_hex, to_rgba
+from matplotlib.colors import to_hex, to_rgb, to_rgba
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
@@ -75,6 +77,23 @@ _DARK = {
     VIOLET: "#5c5fc4",
     **{light: dark for light, dark, _ in STRATEGY_LOOKS.values()},
 }
+# How much of the text color each gray has on any other background
+_INK_SHARES = {PAPER: 0.0, FAINT: 0.1, PALE: 0.2, SHADE: 0.35, GREY: 0.75, INK: 1.0}
+
+
+def palette_for(axes: Axes, text_color: Any) -> dict[str, str]:
+    """Return replacements for the colors that depend on the background of these axes and on their text color."""
+    ink = np.array(to_rgb(text_color))
+    # A transparent figure is presumably meant for a page that contrasts with its text.
+    paper = np.full(3, float(ink.mean() < 0.5))
+    for layer in (axes.figure, axes):
+        *color, alpha = to_rgba(layer.get_facecolor())
+        paper += alpha * (np.array(color) - paper)
+    grays = {
+        gray: to_hex(tuple(np.clip(paper + share * (ink - paper), 0, 1)))
+        for gray, share in _INK_SHARES.items()
+    }
+    return _DARK | grays if paper.mean() < 0.5 else grays
 
 
 def ink_on(colour: str) -> str:
@@ -87,18 +106,29 @@ def ink_on(colour: str) -> str:
 @contextmanager
 def darkened(figure: Figure) -> Iterator[None]:
     """Give a figure the colours for a dark page while the block runs; it must have been drawn before."""
-    artists = figure.findobj()
-    artists += [box for each in artists if isinstance(each, Text) and (box := each.get_bbox_patch())]
-    # All are read before the first one changes, because some follow others, as a marker follows its line.
-    light = [(each, what, getattr(each, f"get_{what}")()) for each in artists for what in _colour_names(each)]
-    with ExitStack() as undo:
-        for artist, what, colours in light:
-            several = isinstance(artist, Collection)
-            if any(to_hex(each) in _DARK for each in (colours if several else [colours])):
-                paint = getattr(artist, f"set_{what}")
-                paint([_dark(each) for each in colours] if several else _dark(colours))
-                undo.callback(paint, colours)
+    with recolor(figure.findobj(), _DARK):
         yield
+
+
+def recolor(artists: Sequence[Artist], palette: Mapping[str, str]) -> ExitStack:
+    """Replace the colors that are in the palette. Closing the result restores them."""
+    boxes = [box for text in artists if isinstance(text, Text) and (box := text.get_bbox_patch())]
+    # All are read before the first one changes, because some follow others, as a marker follows its line.
+    originals = [
+        (artist, what, getattr(artist, f"get_{what}")())
+        for artist in [*artists, *boxes]
+        for what in _colour_names(artist)
+    ]
+    undo = ExitStack()
+    for artist, what, original in originals:
+        several = isinstance(artist, Collection)
+        colours = original if several else [original]
+        if any(to_hex(colour) in palette for colour in colours):
+            replacements = [_replaced(colour, palette) for colour in colours]
+            paint = getattr(artist, f"set_{what}")
+            paint(replacements if several else replacements[0])
+            undo.callback(paint, original)
+    return undo
 
 
 def _colour_names(artist: Artist) -> tuple[str, ...]:
@@ -110,7 +140,7 @@ def _colour_names(artist: Artist) -> tuple[str, ...]:
     return ("facecolor", "edgecolor") if isinstance(artist, Patch | Collection) else ()
 
 
-def _dark(colour: Any) -> Any:
-    """Return the colour for a dark page, with its transparency."""
-    dark = _DARK.get(to_hex(colour))
-    return colour if dark is None else to_rgba(dark, to_rgba(colour)[3])
+def _replaced(colour: Any, palette: Mapping[str, str]) -> Any:
+    """Return the palette's replacement for a color, with the same transparency."""
+    replacement = palette.get(to_hex(colour))
+    return colour if replacement is None else to_rgba(replacement, to_rgba(colour)[3])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, TypeAlias
 
 from matplotlib.artist import Artist
@@ -10,7 +11,7 @@ from matplotlib.lines import Line2D
 
 from labkit.base import checks
 from labkit.base.words import duration, plural
-from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
+from labkit.charts.chart import LABEL_GAP, Chart, Panel, Size, Style
 from labkit.charts.colours import ALARM, FAINT, GREY, INK, PAPER
 from labkit.charts.comparison_columns import (
     DONE,
@@ -31,6 +32,7 @@ from labkit.charts.comparison_frame import (
     one_line_footnote,
     row_names,
 )
+from labkit.charts.target import Surface, Target, render
 from labkit.charts.text_metrics import SMALL, fit, shorten, width_of
 from labkit.errors import UsageError
 from labkit.results import verdict_text
@@ -60,7 +62,14 @@ PANEL_MARGIN = 0.3  # that the layout leaves beside each column, and beside the 
 MIN_BAR_LENGTH = 1.1  # for the longest bar; in a narrower column, the labels go above the bars
 
 
-def comparison(runs: ComparedRuns, ideal: IdealTimes | None = None, *, compact: bool = False) -> Chart:
+def comparison(
+    runs: ComparedRuns,
+    ideal: IdealTimes | None = None,
+    *,
+    compact: bool = False,
+    title: str | None = None,
+    figsize: Size | None = None,
+) -> Chart:
     """Draw strategies side by side, with the verdict as the title.
 
     Depending on the comparison's focus, the columns show the total time, the waits per class or customer, the tasks
@@ -71,18 +80,25 @@ def comparison(runs: ComparedRuns, ideal: IdealTimes | None = None, *, compact: 
         ideal: An ideal total time to mark on the bars, in real seconds. Pass one time for all runs, a list with one
             per run, or a dictionary by name. For a comparison, the default is its calculated lower bound.
         compact: If True, the chart is smaller and has no title.
+        title: Your own title, or "" for none.
+        figsize: The chart's width and height, in inches.
 
     Raises:
-        UsageError: If ``runs`` or ``ideal`` is anything else.
+        UsageError: If an argument is invalid.
     """
     results = as_comparison(runs)
-    ideals = _ideals(results, ideal)
+    draw = partial(_draw, results, _ideals(results, ideal))
+    chart: Chart = render(draw, compact=compact, title=title, figsize=figsize)
+    return chart
+
+
+def _draw(results: Comparison, ideals: list[float | None], target: Target) -> Surface:
     if not any(result.makespan or result.lost or result.stranded for result in results):
-        return nothing_to_compare()
+        return nothing_to_compare(target)
     columns = columns_of(results.verdict, ideals)
     verdict = verdict_text.text(results.verdict, "reader")
     sentence = f"{verdict} {describe_columns(results, columns)}"
-    chart = framed(results, results.headline, sentence, FROM_WORKERS, compact)
+    chart = framed(results, results.headline, sentence, FROM_WORKERS, target)
     if faults := " ".join(fault_sentences(results.results)):
         one_line_footnote(chart, faults, "The timeline shows when faults occurred during these runs.", INK)
     starred = results.winners if len(results.winners) < len(results) else []
@@ -101,8 +117,9 @@ def draw_columns(
     tall = len(results) <= MAX_TALL_ROWS[chart.compact]
     names = _marked_names(results, tall, starred, baseline)
     name_width = max(width_of(line) for name in names for line in name.splitlines() or [""])
-    room = chart.get_figwidth() - name_width - PANEL_MARGIN * (len(columns) + 1)
+    room = chart.width - name_width - PANEL_MARGIN * (len(columns) + 1)
     widths, heading_lines = _column_widths(columns, room)
+    chart.require_room(sum(_min_width(column, heading_lines) for column in columns) <= room)
     panels = chart.panels(1, len(columns), width_ratios=widths)
     for panel in panels:
         panel.rows([""] * len(results), 1.0)

@@ -7,8 +7,9 @@ from dataclasses import replace
 from typing import TypeAlias
 
 from labkit.base.words import plural
-from labkit.charts.chart import Chart, empty_chart
-from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, value_range
+from labkit.charts.chart import Chart
+from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, value_range
+from labkit.charts.target import Surface, Target
 from labkit.charts.text_metrics import fit, names_in, shorten, width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.faults import JOIN
@@ -46,21 +47,29 @@ def as_comparison(runs: ComparedRuns) -> Comparison:
     )
 
 
-def inputs_of(comparison: Comparison) -> list[ChartInput]:
-    """Return the runs under their strategies' names."""
-    return [ChartInput(one_line(result.name), result.run) for result in comparison]
+def inputs_of(runs: Runs | Comparison) -> list[ChartInput]:
+    """Return the runs to draw. Those of a comparison get their strategies' names."""
+    if isinstance(runs, Comparison):
+        return [ChartInput(one_line(result.name), result.run) for result in runs]
+    return chart_inputs(runs)
 
 
-def nothing_to_compare() -> Chart:
+def headings_of(runs: Runs | Comparison, given: Sequence[ChartInput]) -> list[str]:
+    """Return each panel's heading. A run that is missing tasks says so, because it can look as good as any."""
+    if not isinstance(runs, Comparison):
+        return [one_line(name) for name in run_names(given)] if len(given) > 1 else [""]
+    missing = {result.name: f" ({missing_label(result)})" for result in runs.verdict.incomplete}
+    return [one_line(result.name) + missing.get(result.name, "") for result in runs]
+
+
+def nothing_to_compare(target: Target) -> Surface:
     """Return the chart for a comparison in which nothing happened."""
-    return empty_chart("There is nothing to compare yet", "No task was finished in any of these runs.")
+    return target.empty("There is nothing to compare yet", "No task was finished in any of these runs.")
 
 
-def framed(comparison: Comparison, title: str, sentence: str, source: str, compact: bool) -> Chart:
+def framed(comparison: Comparison, title: str, sentence: str, source: str, target: Target) -> Chart:
     """Return a chart whose last line names the workload and the source of the numbers, below any speed-up."""
-    chart = Chart(
-        title, f"{sentence} Workload: {comparison.title}.", compact=compact, compact_size=COMPACT_SIZE
-    )
+    chart = target.chart(title, f"{sentence} Workload: {comparison.title}.", COMPACT_SIZE)
     size = plural(max(result.total for result in comparison), "task")
     teams = [result.workers for result in comparison]
     team = plural(teams[0], "worker") if len(set(teams)) == 1 else f"{value_range(teams)} workers"
@@ -73,7 +82,7 @@ def framed(comparison: Comparison, title: str, sentence: str, source: str, compa
     if comparison.simulated:
         source = FROM_MODEL
     notes = [f"{workload} · Source: {source}" for workload in workloads]
-    room = chart.get_figwidth() - FOOTNOTE_MARGIN
+    room = chart.width - FOOTNOTE_MARGIN
     chart.footnote(next((note for note in notes if width_of(note) <= room), notes[0]))
     chart.caveat(time_scale(comparison).note)
     return chart
@@ -94,7 +103,7 @@ def missing_label(result: Result) -> str:
 
 def one_line_footnote(chart: Chart, text: str, summary: str, colour: str) -> None:
     """Add the text as a footnote, or its summary if the text needs more than one line."""
-    fits = width_of(text) <= chart.get_figwidth() - FOOTNOTE_MARGIN
+    fits = width_of(text) <= chart.width - FOOTNOTE_MARGIN
     chart.footnote(text if fits else summary, colour)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -11,6 +12,7 @@ from matplotlib.lines import Line2D
 
 from labkit.base.words import some
 from labkit.charts import timeline_text
+from labkit.charts.caller_axes import CallerAxes
 from labkit.charts.chart import BROKER_DOWN, LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import with_names
 from labkit.charts.colours import ALARM, DONE, FAINT, GREY, INK, MIDDLE, PAPER, SERIES, TROUBLE, ink_on
@@ -26,6 +28,7 @@ from labkit.charts.comparison_frame import (
     row_names,
     time_scale,
 )
+from labkit.charts.target import Surface, Target, render
 from labkit.charts.text_metrics import names_in, shorten, width_of
 from labkit.charts.timeline_ink import Bars, draw_bars, pool_thin_bars, pooling_note, widened
 from labkit.charts.timeline_rows import GROUND, lane_counts
@@ -113,11 +116,17 @@ class _Band(NamedTuple):
 
 def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
     """Draw which worker processed what and when, with bars colored by what the comparison is about."""
+    chart: Chart = render(partial(draw_bands, comparison), compact=compact)
+    return chart
+
+
+def draw_bands(comparison: Comparison, target: Target) -> Surface:
+    """Draw the chart of ``comparison_timeline``, in one panel or in one of the caller's axes for each strategy."""
     runs = inputs_of(comparison)
     # The bands start where the total times do, so that each band is as long as its label says.
     histories = [history_of(run.facts, run.facts.start) for run in runs]
     if not any(history.spans for history in histories):
-        return nothing_to_compare()
+        return nothing_to_compare(target)
     rows = max(len(history.workers) for history in histories)
     bands = [
         _Band(number, comparison[number], history, rows, _pool_lanes(history))
@@ -126,26 +135,42 @@ def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Cha
     palette = _palette(comparison)
     bars = [_by_style(band, comparison.focus, palette) for band in bands]
     sentence = " ".join(with_names(runs, map(timeline_text.sentence, histories)))
-    chart = framed(comparison, comparison.headline, sentence, FROM_WORKERS, compact)
+    chart: Surface
+    if target.axes:
+        chart = CallerAxes(target.axes, target.format.title)
+        chart.require_own_rows(are_alike=False)
+        chart.caveat(time_scale(comparison).note)
+    else:
+        chart = framed(comparison, comparison.headline, sentence, FROM_WORKERS, target)
+        chart.playable_runs = runs
     end = max(0.001, *(history.end for history in histories))
-    if not compact:
+    if not target.compact:
         chart.footnote(pooling_note(histories, end))
     chart.key(_key(bands, [*palette.values(), *(style for styles in bars for style in styles)]))
-    (panel,) = chart.panels()
-    min_band = TWO_LINES if len(bands) <= MAX_TALL_BANDS[compact] else MIN_BAND_HEIGHT
-    panel.rows([""] * len(bands), 1.0)
-    panel.name_rows(range(len(bands)), row_names(comparison, min_band), linespacing=1.0)
-    panel.spines["bottom"].set_visible(True)
-    panel.spines["left"].set_visible(False)
-    # This tick reserves the line for the real ones, which depend on the panel's width.
-    panel.set_xticks([0], ["0 s"])
-    panel.tick_params(axis="x", pad=4)
+    panels = chart.panels()
+    min_band = TWO_LINES if len(bands) <= MAX_TALL_BANDS[target.compact] else MIN_BAND_HEIGHT
+    for number, panel in enumerate(panels):
+        if len(panels) == 1:
+            panel.set_ylim(len(bands) - 0.5, -0.5)
+            panel.name_rows(range(len(bands)), row_names(comparison, min_band), linespacing=1.0)
+        else:
+            panel.set(ylim=(number + 0.5, number - 0.5), yticks=[])
+            panel.head(runs[number].name)
+        # This tick reserves the line for the real ones, which depend on the panel's width.
+        panel.set_xticks([0], ["0 s"])
+        if target.axes:
+            panel.foot("Time")
+        else:
+            panel.tick_params(axis="x", pad=4)
     lanes = max((count for band in bands for count in band.lanes.values()), default=1)
     row_height = max(ROW_HEIGHT, SLOT_HEIGHT * min(lanes, MAX_TALL_SLOTS))
     chart.arrange(max(TWO_LINES, row_height * rows) * len(bands), min_band * len(bands))
-    _draw(panel, bands, bars, end)
-    time_scale(comparison).set_ticks(panel, end)
-    chart.playable_runs = runs
+    _draw(panels, bands, bars, end)
+    for panel in panels:
+        left, right = panel.get_xlim()
+        time_scale(comparison).set_ticks(panel, end, width=panel.inches[0] * end / (right - left))
+        if not target.axes:
+            panel.spines["bottom"].set_bounds(0, end)
     return chart
 
 
@@ -227,21 +252,25 @@ def _has_line(fault: FaultRecord) -> bool:
     return fault.kind not in ("crash", "outage")
 
 
-def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[Span]]], end: float) -> None:
+def _draw(
+    panels: list[Panel], bands: Sequence[_Band], bars: Sequence[dict[Style, list[Span]]], end: float
+) -> None:
     """Draw the bands. The longest one ends at ``end``, in real seconds."""
-    width, height = panel.inches
+    width = min(panel.inches[0] for panel in panels)
+    height = min(panel.inches[1] for panel in panels) * len(panels)
     row_height = height / len(bands) * BAND_FILL / bands[0].rows
-    has_text = row_height >= TEXT_LINE
+    has_text = row_height >= TEXT_LINE and width >= 2 * WORKER_NAME_WIDTH
     workers = [name for band in bands for name in band.history.workers]
     left = min(WORKER_NAME_WIDTH, max(map(width_of, workers))) + 2 * LABEL_GAP if has_text else 0.0
     # The longest band and its label fill the width; a shorter one may have a longer label.
     per_inch = max(
-        max(band.history.end, 0.001) / (width - left - LABEL_GAP - width_of(band.end_label, bold=True))
+        max(band.history.end, 0.001)
+        / max(width - left - LABEL_GAP - width_of(band.end_label, bold=True), width / 4)
         for band in bands
     )
-    panel.set_xlim(-left * per_inch, (width - left) * per_inch)
-    panel.spines["bottom"].set_bounds(0, end)
     for band, by_style in zip(bands, bars, strict=True):
+        panel = panels[band.number % len(panels)]
+        panel.set_xlim(-left * per_inch, (width - left) * per_inch)
         history = band.history
         lane_height = row_height / max(band.lanes.values(), default=1)
         panel.barh(band.number, history.end, BAND_FILL, facecolor=FAINT, linewidth=0, zorder=0)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from functools import partial
+from typing import NamedTuple
 
 from labkit.base.words import listed, plural
 from labkit.charts import loads_findings, loads_text
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, value_range, with_names, worker_names
-from labkit.charts.colours import ALARM, GREY, INK, NEUTRAL
+from labkit.charts.colours import ALARM, NEUTRAL
 from labkit.charts.comparison_frame import (
     FROM_API,
     FROM_WORKERS,
@@ -22,7 +23,8 @@ from labkit.charts.comparison_frame import (
     one_line_footnote,
     wrapped_names,
 )
-from labkit.charts.text_metrics import FONT, SMALL, names_in, width_of
+from labkit.charts.target import Surface, Target, render
+from labkit.charts.text_metrics import names_in, width_of
 from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import one_line, quoted
@@ -52,6 +54,12 @@ class _Grid(NamedTuple):
 
 def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: str = "") -> Chart:
     """Draw how many tasks were delivered to each worker, by the management API's count if that is complete."""
+    chart: Chart = render(partial(draw_totals, comparison, caveat), compact=compact)
+    return chart
+
+
+def draw_totals(comparison: Comparison, caveat: str, target: Target) -> Surface:
+    """Draw the chart of ``comparison_totals``."""
     runs = inputs_of(comparison)
     incomplete = next(filter(None, map(loads_text.incomplete_counters, runs)), "")
     has_records = all(run.facts.workers for run in runs)
@@ -59,11 +67,11 @@ def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: 
     counts = [_delivered(run, from_api) for run in runs]
     workers = worker_names(runs, counts)
     if not workers:
-        return nothing_to_compare()
+        return nothing_to_compare(target)
     sentence = " ".join(with_names(runs, map(_totals_sentence, counts)))
     source = FROM_API if from_api else FROM_WORKERS
     title = incomplete if incomplete and from_api else _totals_title(runs, counts)
-    chart = framed(comparison, title, sentence, source, compact)
+    chart = framed(comparison, title, sentence, source, target)
     if incomplete:
         consequence = "they may be too low" if from_api else "they aren't used"
         chart.caveat(f"{incomplete}, so {consequence}.", ALARM)
@@ -121,7 +129,7 @@ def _grid(chart: Chart, runs: Sequence[ChartInput], lanes: list[str]) -> _Grid:
     columns = math.ceil(len(runs) / rows)
     panels = chart.panels(rows, columns)
     labels = names_in(lanes, NAME_WIDTH)
-    width = (chart.get_figwidth() - max(map(width_of, labels)) - COLUMN_GAP) / columns - COLUMN_GAP
+    width = (chart.width - max(map(width_of, labels)) - COLUMN_GAP) / columns - COLUMN_GAP
     headings = wrapped_names([run.name for run in runs], width + LABEL_GAP, bold=rows == 1)
     middles = [lane + 0.5 for lane in range(len(lanes))]
     for unused in panels[len(runs) :]:
@@ -130,16 +138,8 @@ def _grid(chart: Chart, runs: Sequence[ChartInput], lanes: list[str]) -> _Grid:
     for number, (panel, heading) in enumerate(zip(panels, headings, strict=True)):
         panel.set(ylim=(len(lanes), 0), xticks=[], yticks=[])
         weight = "bold" if rows == 1 else "normal"
-        style: dict[str, Any] = {
-            "fontsize": SMALL,
-            "weight": weight,
-            "color": INK,
-            "family": FONT,
-            "linespacing": 1.0,
-        }
-        panel.set_title(heading, loc="left", parse_math=False, pad=4, **style)
-        panel.spines["left"].set(visible=True, color=GREY)
-        panel.spines["bottom"].set_visible(False)
+        panel.set_title(heading, loc="left", pad=4, **chart.look.text_style(weight=weight, linespacing=1.0))
+        panel.frame("left")
         if number % columns == 0:
             panel.name_rows(middles, labels)
     min_height = min(MIN_LANES_HEIGHT, TEXT_LINE * len(lanes))

@@ -4,18 +4,22 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from functools import partial
 from itertools import pairwise
-from typing import Any
+from typing import Any, overload
 
 import numpy as np
 from matplotlib.lines import Line2D
-from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocator
+from matplotlib.ticker import LogLocator, MaxNLocator, NullLocator
 
 from labkit.base.words import listed
-from labkit.charts.chart import MAX_HEIGHT, WIDTH, Chart, Panel
+from labkit.charts.caller_axes import CallerAxes
+from labkit.charts.chart import MAX_HEIGHT, WIDTH, Chart, Panel, Size
 from labkit.charts.colours import INK, MIDDLE, NEUTRAL, PALE, PAPER
 from labkit.charts.strategy_lines import LineStyle, line_styles
-from labkit.charts.text_metrics import FONT, SMALL, fit, names_in, width_of
+from labkit.charts.target import AnyAxes, Surface, Target, render
+from labkit.charts.text_metrics import fit, names_in, width_of
+from labkit.errors import UsageError
 from labkit.results.curves import tables, text
 from labkit.results.curves.chance import Samples
 from labkit.results.curves.curves import Curves
@@ -24,11 +28,14 @@ from labkit.results.phrases import one_line, quoted
 MAX_MARKERS = 12  # on one line
 HEIGHT = 3.6  # inches of the panel
 MIN_HEIGHT = 2.7
+MIN_SIZED_HEIGHT = 2.0  # in a figure of a given size
 LABEL_HEIGHT = 0.25  # inches
 LABEL_WIDTH = 3.0  # inches
 MAX_NOTES = 2  # below the chart; its description has them all
 LOG_FROM = 40  # the ratio of the largest to the smallest value from which the setting's axis is logarithmic
 DWARFING = 12  # a line that gets this many times as high as another would flatten it on a linear axis
+MAX_DECADES = 6  # of a logarithmic axis that includes zero
+ROUNDING_ERROR = 1e-9  # of the highest value; anything lower is placed like a zero
 MARKS: dict[str, dict[str, Any]] = {
     "backlog still growing": {
         "marker": "^",
@@ -43,22 +50,63 @@ MARKS: dict[str, dict[str, Any]] = {
 UNSETTLED, INCOMPLETE, MEASURED, PREDICTED = MARKS
 
 
-def curves(study: Curves, *, compact: bool = False) -> Chart:
+@overload
+def curves(
+    study: Curves,
+    *,
+    compact: bool = False,
+    ax: None = None,
+    title: str | None = None,
+    figsize: Size | None = None,
+) -> Chart: ...
+@overload
+def curves(study: Curves, *, compact: bool = False, ax: AnyAxes, title: str | None = None) -> AnyAxes: ...
+def curves(
+    study: Curves,
+    *,
+    compact: bool = False,
+    ax: object = None,
+    title: str | None = None,
+    figsize: Size | None = None,
+) -> object:
     """Draw the result of ``labkit.compare.study``: each strategy's line with its 95% confidence band.
 
-    If the study has only one value, each strategy gets a bar instead. A ``compact`` chart leaves its title, the
-    workload and the notes to the page around it.
+    If the study has only one value, each strategy gets a bar instead.
+
+    Args:
+        study: The study.
+        compact: If True, the chart leaves its title, the workload and the notes to the page around it.
+        ax: The matplotlib axes to draw on, in your own style. On them, times are always in seconds.
+        title: Your own title, or "" for none. The default is the study's title, if you gave it one.
+        figsize: The chart's width and height, in inches.
+
+    Returns:
+        The chart, or ``ax`` if you passed it.
+
+    Raises:
+        UsageError: If an argument is invalid, or if you pass both ``ax`` and ``figsize``.
     """
-    chart = Chart(
-        text.headline(study), _description(study), compact=compact, compact_size=(WIDTH, MAX_HEIGHT)
-    )
+    if not isinstance(study, Curves):
+        what = f"Expected a study to draw, got {type(study).__name__}."
+        raise UsageError(what, do="Pass the result of labkit.compare.study().", field="study")
+    if title is None and not compact:
+        title = getattr(study, "title", "") or None
+    return render(partial(_draw, study), compact=compact, ax=ax, title=title, figsize=figsize)
+
+
+def _draw(study: Curves, target: Target) -> Surface:
+    chart = target.surface(text.headline(study), _description(study), compact_size=(WIDTH, MAX_HEIGHT))
     # By strategy, value, and then the mean and its bounds
     numbers = np.array([[point.estimates[study.quantity.column] for point in row] for row in study.points])
-    heading, unit = tables.unit_for(study.quantity, float(np.nanmax(numbers[:, :, 0], initial=0.0)))
+    # The caller's axes always get seconds, so that an overlay doesn't depend on how large the results are.
+    magnitude = tables.MIN_UNITS if target.axes else float(np.nanmax(numbers[:, :, 0], initial=0.0))
+    heading, unit = tables.unit_for(study.quantity, magnitude)
     numbers = numbers.transpose(1, 0, 2) / unit
     (panel,) = chart.panels()
     has_lines = len(study.axis.values) > 1
     styles = line_styles(study.kinds or study.labels, study.labels)
+    for line, label in zip(styles, study.labels, strict=True):
+        line.update(label=one_line(label), linewidth=2.6)
     marks = list(_marks(study, numbers[:, :, 0], unit))
     for meaning, position, strategy, height in marks:
         place = (study.axis.values[position], height) if has_lines else (height, strategy)
@@ -71,18 +119,33 @@ def curves(study: Curves, *, compact: bool = False) -> Chart:
     if text.has_overlapping_winner(study):
         intervals += ", but strategies are compared on the same tasks, seed by seed"
     source = f"{text.source(study)}{intervals}."
-    chart.footnote(source if compact else " ".join([study.description, source, *study.notes[:MAX_NOTES]]))
-    if meanings := [meaning for meaning in MARKS if any(mark[0] == meaning for mark in marks)]:
-        chart.key(Line2D([], [], color=INK, label=name, **_mark_style(name, has_lines)) for name in meanings)
+    workload = "" if target.axes else study.description
+    chart.footnote(source if target.compact else " ".join([workload, source, *study.notes[:MAX_NOTES]]))
+    meanings = [meaning for meaning in MARKS if any(mark[0] == meaning for mark in marks)]
+    key = [Line2D([], [], color=INK, label=name, **_mark_style(name, has_lines)) for name in meanings]
+    if isinstance(chart, CallerAxes):
+        # These empty lines keep the marks explained if the caller rebuilds the legend.
+        for name in meanings:
+            panel.plot([], [], color=INK, label=name, **_mark_style(name, has_lines))
+        if not has_lines:
+            chart.require_own_rows(are_alike=False)
+        lines = [Line2D([], [], **line) for line in styles if has_lines]
+        chart.key([*lines, *key], floating=has_lines)
+    else:
+        chart.key(key)
     if not has_lines:
         _draw_bars(panel, study, numbers[:, 0], top)
         panel.foot(heading)
         return chart.arrange(max(1.0, 0.5 * len(study.labels)))
     _draw_lines(panel, study, styles, numbers)
-    is_logarithmic = _scale_heights(panel, study, numbers, top)
-    panel.head(heading + (" (log scale)" if is_logarithmic else ""), weight="normal")
-    _scale_values(panel, study)
-    min_height = max(MIN_HEIGHT, LABEL_HEIGHT * len(study.labels))
+    panel.name_y(heading + _scale_heights(panel, study, numbers, top))
+    if target.axes:
+        _scale_values(panel, study, panel.inches[0])
+        return chart.arrange(HEIGHT)
+    _scale_values(panel, study, chart.width - 1 - _label_width(study))
+    min_height = max(
+        MIN_SIZED_HEIGHT if target.format.figsize else MIN_HEIGHT, LABEL_HEIGHT * len(study.labels)
+    )
     _label_lines(panel, study, styles, numbers[:, -1, 0], min_height)
     return chart.arrange(max(HEIGHT, min_height), min_height)
 
@@ -113,8 +176,8 @@ def _draw_bars(panel: Panel, study: Curves, numbers: Samples, top: float) -> Non
     )
     panel.barh(range(len(means)), means, 0.7, color=NEUTRAL)
     panel.hlines(range(len(means)), lows, highs, INK, linewidth=2)
-    panel.xaxis.set_major_locator(MaxNLocator(6))
-    panel.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:,g}"))
+    panel.xaxis.set_major_locator(MaxNLocator(min(6, math.ceil(panel.inches[0]))))
+    panel.xaxis.set_major_formatter("{x:,g}")
     panel.grid(axis="x", color=PALE)
 
 
@@ -125,32 +188,47 @@ def _draw_lines(panel: Panel, study: Curves, styles: Sequence[LineStyle], number
         means, lows, highs = line.T
         colour = styles[strategy]["color"]
         panel.fill_between(values, lows, highs, color=colour, alpha=0.18, linewidth=0)
-        panel.plot(values, means, linewidth=2.6, markevery=marker_step, clip_on=False, **styles[strategy])
+        panel.plot(values, means, markevery=marker_step, clip_on=False, **styles[strategy])
     panel.grid(color=PALE)
 
 
-def _scale_heights(panel: Panel, study: Curves, numbers: Samples, top: float) -> bool:
-    """Set the vertical axis, and return True if it is logarithmic."""
+def _scale_heights(panel: Panel, study: Curves, numbers: Samples, top: float) -> str:
+    """Set the vertical axis, and return what its label has to say about the scale."""
     means = numbers[:, :, 0]
-    peaks = np.nan_to_num(means).max(axis=1)
+    zero = ROUNDING_ERROR * top
     settled = np.nan_to_num(means.T[[[point.settles for point in points] for points in study.points]])
-    is_dwarfed = peaks.max() > DWARFING * min(peaks.min(), settled.max() if len(settled) else np.inf)
-    is_logarithmic = bool(is_dwarfed and np.nanmin(means, initial=1.0) > 0)
+    peaks = np.append(np.nan_to_num(means).max(axis=1), settled.max(initial=0.0))
+    # A line of zeros is flat on any scale.
+    is_dwarfed = peaks.max() > DWARFING * peaks[peaks > zero].min(initial=np.inf)
+    lowest = means[means > zero].min(initial=top)
     # Two or three seeds can give a band that would flatten every line.
     ceiling = 1.04 * np.nanmax([top, *np.minimum(numbers[:, :, 2], 1.5 * top).flat])
-    if is_logarithmic:
-        panel.set_yscale("log")
-        panel.set_ylim(np.nanmin(means) / 1.6, 1.2 * ceiling)
-        panel.yaxis.set_major_locator(LogLocator(subs=(1, 3) if top < 300 * np.nanmin(means) else (1,)))
-        panel.yaxis.set_minor_locator(NullLocator())
-    else:
+    siblings = panel.get_shared_y_axes().get_siblings(panel.axes)
+    remark = ""
+    if len(siblings) > 1 or panel.get_yscale() != "linear":
+        # The caller chose the scale, or other panels depend on it.
+        panel.set_ylim(lowest / 1.6 if panel.get_yscale() == "log" else 0, ceiling)
+        return remark
+    if not is_dwarfed:
         panel.set_ylim(0, ceiling)
         panel.yaxis.set_major_locator(MaxNLocator(5, steps=[1, 2, 5, 10]))
-    panel.yaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:,g}"))
-    return is_logarithmic
+    elif (means <= zero).any():
+        threshold = 10.0 ** math.floor(math.log10(max(lowest, top / 10**MAX_DECADES)))
+        panel.set_yscale("symlog", linthresh=threshold)
+        panel.set_ylim(0, 1.2 * ceiling)
+        remark = f" (log scale above {threshold:,g})"
+    else:
+        panel.set_yscale("log")
+        panel.set_ylim(lowest / 1.6, 1.2 * ceiling)
+        panel.yaxis.set_major_locator(LogLocator(subs=(1, 3) if top < 300 * lowest else (1,)))
+        remark = " (log scale)"
+    if remark:
+        panel.yaxis.set_minor_locator(NullLocator())
+    panel.yaxis.set_major_formatter("{x:,g}")
+    return remark
 
 
-def _scale_values(panel: Panel, study: Curves) -> None:
+def _scale_values(panel: Panel, study: Curves, width: float) -> None:
     axis = study.axis
     values = np.array(axis.values, dtype=float)
     is_logarithmic = (
@@ -161,7 +239,7 @@ def _scale_values(panel: Panel, study: Curves) -> None:
         panel.xaxis.set_minor_locator(NullLocator())
     panel.margins(x=0.02)
     places = np.log(values) if is_logarithmic else values
-    room = (max(width_of(axis.text(value)) for value in axis.values) + 0.12) / (9 - _label_width(study))
+    room = (max(width_of(axis.text(value)) for value in axis.values) + 0.12) / width
     shown = [0, len(values) - 1]
     for position in range(len(values) - 2, 0, -1):
         if np.abs(places[shown] - places[position]).min() >= room * np.ptp(places):
@@ -170,7 +248,7 @@ def _scale_values(panel: Panel, study: Curves) -> None:
     has_placeholder = any("N" in label.replace(",", " ").split() for label in study.labels)
     remarks = ", ".join(["N"] * has_placeholder + ["log scale"] * bool(is_logarithmic))
     heading = f"{axis.heading} ({remarks})" if remarks else axis.heading
-    panel.set_xlabel(heading, fontsize=SMALL, color=INK, family=FONT, parse_math=False)
+    panel.name_x(heading)
 
 
 def _label_width(study: Curves) -> float:
@@ -201,10 +279,7 @@ def _label_lines(
             (1.04, place),
             xycoords="axes fraction",
             va="center",
-            color=colour,
-            fontsize=SMALL,
-            family=FONT,
-            parse_math=False,
+            **panel.look.text_style(color=colour),
             arrowprops={"arrowstyle": "-", "color": MIDDLE, "linewidth": 0.8, "relpos": (0, 0.5)},
         )
 

@@ -11,6 +11,7 @@ from labkit.base import checks
 from labkit.base.words import duration
 from labkit.charts.chart import Chart, Style
 from labkit.charts.colours import FAINT, NEUTRAL, SHADE, TROUBLE
+from labkit.charts.look import own_style
 
 NOT_VISIBLE = Style("not yet visible in the metrics", SHADE, "\\\\")
 VISIBLE = Style("visible, alert pending", NEUTRAL)
@@ -19,6 +20,7 @@ WIDEST_NAME = 3.2  # inches of a failure's name
 ALERT_MARK = 0.22  # inches between an alert's mark and its label
 
 
+@own_style()
 def detection(detections: Sequence[Detection]) -> Chart:
     """Draw how long each failure took to show up in the metrics and to trigger its alert.
 

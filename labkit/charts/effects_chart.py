@@ -9,6 +9,7 @@ from labkit.base import checks
 from labkit.base.words import listed, plural
 from labkit.charts.chart import WIDTH, Chart, Style
 from labkit.charts.colours import DONE, PAPER, TROUBLE, ink_on
+from labkit.charts.look import own_style
 from labkit.charts.text_metrics import width_of
 
 ONCE = Style("once", DONE)
@@ -18,6 +19,7 @@ ROW_HEIGHT = 0.5  # inches
 MOST_JOBS = 30
 
 
+@own_style()
 def effects(counts: Mapping[str, Mapping[str, int]], jobs: Sequence[str]) -> Chart:
     """Draw a grid that shows whether each side effect of each job happened once, more than once or not at all.
 

@@ -7,6 +7,7 @@ from collections import Counter
 from labkit.base.words import duration, listed, plural
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style
 from labkit.charts.colours import DONE, NEUTRAL, SERIES, ink_on
+from labkit.charts.look import own_style
 from labkit.charts.text_metrics import width_of
 from labkit.ledger import Counts, Kind
 from labkit.results.failover import Failover, LeaderTerm
@@ -17,6 +18,7 @@ INTERVAL = 0.1  # seconds that a bar counts
 HEIGHTS = (0.6, 1.5, 1.5)  # inches of the leaders, the confirmed messages and the done tasks
 
 
+@own_style()
 def failover(run: Run) -> Chart:
     """Draw a queue's leader, its publisher confirms and its finished tasks over time, with the failover shaded.
 

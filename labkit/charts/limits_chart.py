@@ -8,6 +8,7 @@ from labkit.base import checks
 from labkit.base.words import listed, plural
 from labkit.charts.chart import LABEL_GAP, Chart, Style
 from labkit.charts.colours import NEUTRAL, TROUBLE
+from labkit.charts.look import own_style
 
 COUNTED = Style("a delivery that counts toward the limit", NEUTRAL)
 NOT_COUNTED = Style("redelivered forever", TROUBLE, "//")
@@ -15,6 +16,7 @@ ENDLESS_BOXES = 4  # for a message that never leaves
 ROW_HEIGHT, BOX_SIZE, BOX_GAP = 0.62, 0.26, 0.05  # inches
 
 
+@own_style()
 def limits(counts: Mapping[tuple[str, str], int | None]) -> Chart:
     """Draw how many deliveries it takes to hit the delivery limit, by RabbitMQ version and way of requeuing.
 

@@ -6,28 +6,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TypeVar, overload
+from functools import partial
+from typing import overload
 
-import numpy
-from matplotlib.axes import Axes
-
-from labkit.base.words import plural
 from labkit.charts import loads_findings, loads_text, loads_totals
-from labkit.charts.chart import COMPACT_MAX_HEIGHT, COMPACT_WIDTH, Chart, empty_chart
+from labkit.charts.caller_axes import CallerAxes
+from labkit.charts.chart import COMPACT_MAX_HEIGHT, COMPACT_WIDTH, Chart, Size
 from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
 from labkit.charts.colours import ALARM
-from labkit.charts.comparison_frame import COMPACT_SIZE, inputs_of, missing_label
-from labkit.charts.comparison_totals import comparison_totals, why_no_curves
+from labkit.charts.comparison_frame import COMPACT_SIZE, headings_of, inputs_of, missing_label
+from labkit.charts.comparison_totals import draw_totals, why_no_curves
 from labkit.charts.loads_figure import LoadChart, draw_on
+from labkit.charts.look import own_style
+from labkit.charts.target import AnyAxes, Surface, Target, render
 from labkit.charts.time_scale import TimeScale
-from labkit.errors import UsageError
 from labkit.loads import Loads
 from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import one_line
-
-_Axes = TypeVar("_Axes", bound=Axes | Iterable[Axes])
 
 NOT_SAMPLED = (
     "The management API was not sampled in this run. Start workers with lab.workers(…) or"
@@ -36,10 +32,26 @@ NOT_SAMPLED = (
 
 
 @overload
-def loads(runs: Runs | Comparison, *, compact: bool = False, ax: None = None) -> Chart: ...
+def loads(
+    runs: Runs | Comparison,
+    *,
+    compact: bool = False,
+    ax: None = None,
+    title: str | None = None,
+    figsize: Size | None = None,
+) -> Chart: ...
 @overload
-def loads(runs: Runs | Comparison, *, compact: bool = False, ax: _Axes) -> _Axes: ...
-def loads(runs: Runs | Comparison, *, compact: bool = False, ax: _Axes | None = None) -> Chart | _Axes:
+def loads(
+    runs: Runs | Comparison, *, compact: bool = False, ax: AnyAxes, title: str | None = None
+) -> AnyAxes: ...
+def loads(
+    runs: Runs | Comparison,
+    *,
+    compact: bool = False,
+    ax: object = None,
+    title: str | None = None,
+    figsize: Size | None = None,
+) -> object:
     """Draw each worker's load over time, in a row of its own below the shared queue. Runs appear side by side.
 
     A worker's load is its unacknowledged messages, plus the ready messages in any queue that delivers to it alone. All
@@ -53,12 +65,14 @@ def loads(runs: Runs | Comparison, *, compact: bool = False, ax: _Axes | None = 
         runs: A run, its ``loads``, a comparison, or a list or dictionary of runs to draw on the same scale.
         compact: If True, a chart of load over time is smaller and has no title.
         ax: The matplotlib axes to draw on, in your own style. For several runs, pass one for each.
+        title: Your own title, or "" for none.
+        figsize: The chart's width and height, in inches.
 
     Returns:
         The chart, or ``ax`` if you passed it.
 
     Raises:
-        UsageError: If ``runs`` is anything else, or if ``ax`` doesn't have axes for each run.
+        UsageError: If an argument is invalid, or if you pass both ``ax`` and ``figsize``.
 
     Example:
         You would normally pass a run, as in ``charts.loads(run)``. This example uses made-up totals, so it doesn't
@@ -72,15 +86,24 @@ def loads(runs: Runs | Comparison, *, compact: bool = False, ax: _Axes | None = 
         'Ada received 9 tasks and Ben received 3'
         >>> chart.savefig("loads.png")
     """
-    given = inputs_of(runs) if isinstance(runs, Comparison) else chart_inputs(runs)
+    given = inputs_of(runs)
+    return render(
+        partial(_draw, runs, given), runs=len(given), compact=compact, ax=ax, title=title, figsize=figsize
+    )
+
+
+def _draw(runs: Runs | Comparison, given: list[ChartInput], target: Target) -> Surface:
     series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in given]
-    if ax is not None:
-        draw_on(_axes_for(ax, len(given)), given, series, _headings(runs, given))
-        return ax
-    if not any(map(loads_findings.is_drawable, series)):
-        if isinstance(runs, Comparison):
-            return comparison_totals(runs, compact=compact, caveat=why_no_curves(given, series))
-        return _totals(given, series)
+    is_drawable = any(map(loads_findings.is_drawable, series))
+    if target.axes and (is_drawable or any(run.loads.final for run in given)):
+        surface = CallerAxes(target.axes, target.format.title)
+        surface.caveat(TimeScale(run.facts for run in given).note)
+        surface.caveat(_caveat(given, series))
+        return draw_on(surface, given, series, headings_of(runs, given))
+    if not is_drawable:
+        if isinstance(runs, Comparison) and not target.axes:
+            return draw_totals(runs, why_no_curves(given, series), target)
+        return _totals(given, series, target)
     sentence = _description(given, series)
     size = (COMPACT_WIDTH, COMPACT_MAX_HEIGHT)
     if isinstance(runs, Comparison):
@@ -88,51 +111,39 @@ def loads(runs: Runs | Comparison, *, compact: bool = False, ax: _Axes | None = 
         for result in runs.verdict.incomplete:
             sentence += f" “{one_line(result.name)}” is incomplete: {missing_label(result)}."
         size = COMPACT_SIZE
-    chart = LoadChart(_title(given, series), sentence, compact=compact, compact_size=size)
-    return chart.fill(given, series, _headings(runs, given))
+    chart = LoadChart(
+        _title(given, series), sentence, compact=target.compact, compact_size=size, format=target.format
+    )
+    return chart.fill(given, series, headings_of(runs, given))
 
 
+@own_style()
 def titled_loads(watched: Loads, title: str) -> Chart:
     """Draw the same chart as ``loads``, for a caller that knows more about what the title should say."""
     given = chart_inputs(watched)
     series = [LoadSeries(watched)]
     if not loads_findings.is_drawable(series[0]):
-        return _totals(given, series, title)
+        chart: Chart = render(partial(_totals, given, series, title=title))
+        return chart
     return LoadChart(title, _description(given, series)).fill(given, series, [""])
 
 
-def _axes_for(ax: object, runs: int) -> list[Axes]:
-    axes = list(numpy.asarray(ax, dtype=object).flat)
-    advice = f"Create them with: figure, ax = plt.subplots({f'ncols={runs}' if runs > 1 else ''})"
-    if not all(isinstance(each, Axes) for each in axes):
-        raise UsageError(f"ax must be matplotlib axes, not {type(ax).__name__}.", do=advice, field="ax")
-    if len(axes) != runs or not runs:
-        what = f"ax needs one set of axes for each run, but it has {len(axes)} for {plural(runs, 'run')}."
-        raise UsageError(what, do=advice, field="ax")
-    return axes
-
-
-def _headings(runs: Runs | Comparison, given: list[ChartInput]) -> list[str]:
-    """Return each panel's heading. A run that is missing tasks says so, because its load can look as good as any."""
-    if not isinstance(runs, Comparison):
-        return [one_line(name) for name in run_names(given)] if len(given) > 1 else [""]
-    missing = {result.name: f" ({missing_label(result)})" for result in runs.verdict.incomplete}
-    return [one_line(result.name) + missing.get(result.name, "") for result in runs]
-
-
-def _totals(given: list[ChartInput], series: list[LoadSeries], title: str = "") -> Chart:
+def _totals(given: list[ChartInput], series: list[LoadSeries], target: Target, title: str = "") -> Surface:
     """Return the chart for runs without data over time."""
     if not any(run.loads.final for run in given):
-        return empty_chart(title or "There is no load data to show", _why_empty(given))
-    chart = loads_totals.titled_chart(given)
+        return target.empty(title or "There is no load data to show", _why_empty(given))
+    chart = loads_totals.titled_chart(given, target.format)
     if title:
         chart.titled(title)
     chart.caveat(TimeScale(run.facts for run in given).note)
     chart.caveat(_caveat(given, series), ALARM)
-    return chart.arrange(loads_totals.draw(chart, given))
+    height = loads_totals.draw(chart, given)
+    return chart.arrange(height, 0.7 * height if target.format.figsize else None)
 
 
 def _why_empty(runs: list[ChartInput]) -> str:
+    if all(run.facts.conditions.simulated for run in runs):
+        return "A simulated run has no management API to sample. Use charts.timeline to see its tasks."
     problem = runs[0].loads.problem
     if not problem and not any(run.loads.samples for run in runs):
         return NOT_SAMPLED

@@ -11,9 +11,10 @@ from matplotlib.axes import Axes
 from labkit.base.words import duration
 from labkit.charts.chart import PAD
 from labkit.charts.chart_input import ChartInput, worker_names
-from labkit.charts.loads_panel import LoadPanel, Look, styles_in
+from labkit.charts.loads_panel import LoadPanel, styles_in
 from labkit.charts.loads_scale import MIN_ROW, READABLE_UNIT, Scale, common_scale, name_lines, separate_scales
 from labkit.charts.loads_text import telling_totals
+from labkit.charts.look import Look
 from labkit.charts.text_metrics import names_in, width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.loads.rows import Row, queue_rows, worker_row, worker_rows
@@ -36,7 +37,7 @@ class Content:
         self.queue_rows = queue_rows(series)
         self.totals = telling_totals(runs[0], series[0]) if len(runs) == 1 else {}
         rows = [worker_row(course, name) for course in series for name in course.workers]
-        self.styles = styles_in(rows + [row for queues in self.queue_rows for row in queues], look)
+        self.styles = styles_in(rows + [row for queues in self.queue_rows for row in queues])
         self._time_scale = TimeScale(run.facts for run in runs)
 
     def height_for(self, workers: int) -> float:
@@ -58,15 +59,14 @@ class Content:
         )
         return [f"Source: management API, lag up to {lag}{amqp}", f"Management API, lag ≤ {lag}{amqp}"]
 
-    def draw(self, axes: Axes, index: int, layout: RowLayout, *, has_y_axis: bool, inset: float = 0) -> None:
-        """Draw the run with this index, leaving ``inset`` free at the right of the axes."""
+    def draw(
+        self, axes: Axes, index: int, layout: RowLayout, width: float, *, has_y_axis: bool, inset: float = 0
+    ) -> None:
+        """Draw the run with this index on axes of this ``width``, leaving ``inset`` free at the right."""
         look = self.look
         seconds = max(course.duration for course in self.series) or 1.0
-        width = axes.bbox.width / axes.figure.dpi - inset
+        width -= inset
         scale = layout.scales[index]
-        axes.spines[:].set_visible(False)
-        axes.tick_params(axis="x", length=3, pad=2, labelsize=look.size, colors=look.muted)
-        axes.tick_params(axis="x", labelfontfamily=list(look.font))
         self._time_scale.set_spaced_ticks(axes, seconds, width, look.size)
         axes.set(xlim=(0, seconds * (width + inset) / width), ylim=(0, scale.height / scale.unit))
         panel = LoadPanel(axes, scale, seconds, width, look)

@@ -11,21 +11,20 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from matplotlib import rcParams
-from matplotlib.axes import Axes
-from matplotlib.colors import to_hex, to_rgba
-
-from labkit.charts.chart import PAD, Chart, Style
+from labkit.charts.caller_axes import CallerAxes
+from labkit.charts.chart import PAD, Chart, Size, Style
 from labkit.charts.chart_input import ChartInput
-from labkit.charts.colours import SKY, TROUBLE
+from labkit.charts.colours import GREY, INK
 from labkit.charts.loads_content import Content, RowLayout
-from labkit.charts.loads_panel import BRIEF, OWN, READY, UNACKED, Look, numbers_width
+from labkit.charts.loads_panel import BRIEF, OWN, UNACKED, numbers_width
+from labkit.charts.look import Look
 from labkit.charts.text_metrics import fit, names_in, width_of
 from labkit.loads.series import LoadSeries
 
 MAX_COLUMNS = 6
 MIN_WORKER_ROWS = 4  # the chart grows rather than show fewer
 MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
+MIN_PANEL_WIDTH = 1.0
 MAX_GROWTH = 1.0
 SCREEN_HEIGHT = 5.8  # a taller chart wouldn't fit in a notebook on a 720-pixel screen
 UNIT = "messages"
@@ -49,29 +48,35 @@ class LoadChart(Chart):
     ) -> Chart:
         """Draw the runs, and return the chart."""
         self.set_layout_engine("none")
-        content = Content(runs, series, Look())
+        content = Content(runs, series, self.look)
         if self.compact:
             content.totals = {}  # the text beside a compact chart states the result
         footer = self._add_footer(content)
         header = LINE_GAP
-        if not self.compact:
+        if self.get_suptitle():
             lines = self._heading.get_text().count("\n") + 1
             header = PAD + lines * 1.2 * float(self._heading.get_fontsize()) / 72
-        grid = _Grid(content, headings, self.get_figwidth(), self._max_height, header + footer)
+        grid = _Grid(content, headings, self.get_figwidth(), self._max_height, header + footer, self._figsize)
+        self.require_room(grid.has_room)
+        if self.get_suptitle() and self._figsize:
+            self._heading.set_y(1 - 0.7 * PAD / grid.figure_height)
         self.set_figheight(grid.figure_height)
         for index, heading in enumerate(grid.headings):
             axes = self.add_axes(grid.place(index, footer), facecolor="none")
-            content.draw(axes, index, grid.layout, has_y_axis=grid.has_y_axis(index))
+            axes.spines[:].set_visible(False)
+            axes.tick_params(axis="x", length=3, pad=2, labelsize=self.look.size, colors=GREY)
+            axes.tick_params(axis="x", labelfontfamily=list(self.look.font))
+            content.draw(axes, index, grid.layout, grid.width, has_y_axis=grid.has_y_axis(index))
             axes.tick_params(labelbottom=index >= len(runs) - grid.columns)
             if not grid.has_y_axis(index):
                 axes.set_yticks([])
             # With fixed positions, matplotlib doesn't measure every tick to place these.
             axes.set_title(
-                heading, loc="left", y=1, pad=3, **content.look.text_style(weight=grid.heading_weight)
+                heading, loc="left", y=1, pad=3, **content.look.tight_text_style(weight=grid.heading_weight)
             )
             axes.xaxis.set_label_coords(0.5, -0.1)
             axes.yaxis.set_label_coords((PAD / 2 + content.look.line - grid.left) / grid.width, 0.5)
-        self.axes[0].set_ylabel(UNIT, **content.look.text_style(color=content.look.muted))
+        self.axes[0].set_ylabel(UNIT, **content.look.tight_text_style(color=GREY))
         self.sentence = " ".join([self.sentence, *grid.layout.notes()])
         return self
 
@@ -81,11 +86,13 @@ class LoadChart(Chart):
         room = self.get_figwidth() - 2 * PAD
         short = _shortened(content.styles)
         options = [(styles, source) for source in content.sources() for styles in (content.styles, short)]
-        fitting = [pair for pair in options if _legend_width(pair[0], look) + width_of(pair[1]) <= room]
+        fitting = [
+            pair for pair in options if _legend_width(pair[0], look) + width_of(pair[1], look.size) <= room
+        ]
         styles, source = fitting[0] if fitting else options[-1]
         bottom = LINE_GAP if fitting else LINE_GAP + look.line
         place = self.dpi_scale_trans
-        style = look.text_style(color=look.muted, ha="right", va="bottom", transform=place)
+        style = look.tight_text_style(color=GREY, ha="right", va="bottom", transform=place)
         self.text(PAD + room, LINE_GAP, source, **style)
         self.legend(
             handles=[style.in_key() for style in styles],
@@ -93,7 +100,7 @@ class LoadChart(Chart):
             loc="lower left",
             bbox_to_anchor=(PAD, bottom),
             bbox_transform=place,
-            labelcolor=look.ink,
+            labelcolor=INK,
             prop={"family": list(look.font), "size": look.size},
             **LEGEND,
         )
@@ -101,31 +108,31 @@ class LoadChart(Chart):
 
 
 def draw_on(
-    panels: Sequence[Axes], runs: Sequence[ChartInput], series: Sequence[LoadSeries], headings: Sequence[str]
-) -> None:
-    """Draw each run on one of the caller's axes, in the caller's font and text color."""
-    first = panels[0]
-    ink = to_hex(rcParams["text.color"])
-    ready = replace(READY, colour=to_hex(to_rgba(SKY, 0.25), keep_alpha=True))
-    paper = to_hex(first.get_facecolor(), keep_alpha=True)
-    look = Look(rcParams["font.size"], rcParams["font.family"], ink, ink, TROUBLE, paper, ready)
-    content = Content(runs, series, look)
-    width = first.bbox.width / first.figure.dpi
-    height = min(axes.bbox.height / axes.figure.dpi for axes in panels)
-    styles = _shortened(content.styles)
-    legend_lines = max(math.ceil(_legend_width(styles, look) / width), 1)
-    # The legend and the totals go inside the axes, because the room around them is the caller's.
-    layout = RowLayout(content, max(height - 1.3 * look.line * legend_lines, height / 2), is_aligned=True)
-    for index, axes in enumerate(panels):
-        axes.grid(False, axis="y", which="both")
-        content.draw(axes, index, layout, has_y_axis=True, inset=min(layout.totals_width, width / 2))
-        axes.set_ylim(0, height / layout.scales[index].unit)
-        if headings[index]:
-            axes.set_title(headings[index], parse_math=False)
-    first.set_xlabel("\n".join(fit(content.sources()[-1], width, look.size)))
-    first.set_ylabel(UNIT)
-    columns = max(math.ceil(len(styles) / legend_lines), 1)
-    first.legend(handles=[style.in_key() for style in styles], ncols=columns, loc="upper left", **LEGEND)
+    surface: CallerAxes, runs: Sequence[ChartInput], series: Sequence[LoadSeries], headings: Sequence[str]
+) -> CallerAxes:
+    """Draw each run on one of the caller's axes."""
+    surface.require_own_rows(are_alike=True)
+    zoom = surface.look.zoom
+    content = Content(runs, series, surface.look)
+    surface.footnote(f"{content.sources()[-1]}.")
+    surface.key(_shortened(content.styles))
+    panels = surface.panels()
+    panels[0].name_y(UNIT.capitalize())
+    draft = RowLayout(content, zoom * panels[0].inches[1], is_aligned=True)
+    for panel, heading in zip(panels, headings, strict=True):
+        panel.head(heading)
+        panel.foot("Time")
+        # This label reserves the room for the real ones, which depend on the height that is left.
+        panel.name_rows([0], ["000 " + max("\n".join(draft.names).splitlines(), key=width_of)])
+    surface.arrange()
+    layout = RowLayout(content, zoom * min(panel.inches[1] for panel in panels), is_aligned=True)
+    for index, panel in enumerate(panels):
+        width = zoom * panel.inches[0]
+        if layout.totals_width > width / 2:
+            layout.totals = {}
+            layout.totals_width = 0.0
+        content.draw(panel, index, layout, width, has_y_axis=True, inset=layout.totals_width)
+    return surface
 
 
 def _shortened(styles: Sequence[Style]) -> list[Style]:
@@ -152,7 +159,13 @@ class _Grid:
     """The size and the places of the panels, in a figure whose title and footer take the height ``frame``."""
 
     def __init__(
-        self, content: Content, headings: Sequence[str], figure_width: float, max_height: float, frame: float
+        self,
+        content: Content,
+        headings: Sequence[str],
+        figure_width: float,
+        max_height: float,
+        frame: float,
+        figsize: Size | None,
     ) -> None:
         self._content = content
         self._figure_width = figure_width
@@ -170,10 +183,16 @@ class _Grid:
             room = (max_height - around) / self._tiers
             self.height = max(room, min_height, min(needed * around, room + growth / self._tiers))
             self.figure_height = around + self._tiers * self.height
+            if figsize:
+                self.height = max((figsize[1] - around) / self._tiers, line)
+                self.figure_height = figsize[1]
             self._fit_width()
+            self.has_room = self.height >= min_height and self.width >= MIN_PANEL_WIDTH * content.look.zoom
             if is_last:
                 break
-            self.headings, self.heading_weight = _wrapped(headings, self.width + COLUMN_GAP / 3)
+            self.headings, self.heading_weight = _wrapped(
+                headings, (self.width + COLUMN_GAP / 3) / content.look.zoom
+            )
             self._heading_height = line * max(len(heading.splitlines()) for heading in self.headings)
             share = len(headings) * self.width / figure_width
             needed = MIN_AXES_SHARE / max(share - MIN_AXES_SHARE * self._tiers, 0.01)
@@ -181,7 +200,7 @@ class _Grid:
     def _fit_width(self) -> None:
         look = self._content.look
         self.layout = RowLayout(self._content, self.height)
-        names = max(width_of(line) for name in self.layout.names for line in name.split("\n"))
+        names = max(width_of(line, look.size) for name in self.layout.names for line in name.split("\n"))
         y_axis = names + max(numbers_width(scale, look) for scale in self.layout.scales)
         self.left = PAD + look.line + y_axis
         self._gap = COLUMN_GAP + (0 if self.layout.is_aligned else y_axis)

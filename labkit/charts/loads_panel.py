@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from matplotlib.axes import Axes
@@ -17,7 +16,8 @@ from labkit.charts.colours import ALARM, COAL, GREY, INK, LIGHT_BLUE, OCHRE, PAP
 from labkit.charts.loads_findings import acks_early
 from labkit.charts.loads_scale import Band, Scale
 from labkit.charts.loads_text import count_prefix
-from labkit.charts.text_metrics import FONT, SMALL, width_of
+from labkit.charts.look import Look
+from labkit.charts.text_metrics import width_of
 from labkit.loads.curve import Period, Step
 from labkit.loads.rows import Row
 from labkit.loads.series import LoadSeries
@@ -38,40 +38,17 @@ MIN_EXPLAINED = 0.3  # seconds; a shorter period is too narrow to show its dots
 _Shape = list[tuple[float, float]]
 
 
-@dataclass(frozen=True)
-class Look:
-    """The size, font and colors of a panel's text, and the color behind it."""
-
-    size: float = SMALL
-    font: Sequence[str] = tuple(FONT)
-    ink: str = INK
-    muted: str = GREY
-    alarm: str = ALARM
-    paper: str = PAPER
-    ready: Style = READY
-
-    @property
-    def line(self) -> float:
-        """The height of a line of text."""
-        return 1.13 * self.size / 72
-
-    def text_style(self, **style: Any) -> dict[str, Any]:
-        """Return the keyword arguments of a matplotlib text."""
-        own = {"fontsize": self.size, "family": list(self.font), "color": self.ink, "linespacing": 1.1}
-        return {**own, "parse_math": False, **style}
-
-
-def styles_in(rows: Sequence[Row], look: Look) -> list[Style]:
+def styles_in(rows: Sequence[Row]) -> list[Style]:
     """Return the styles that a legend has to explain for these rows."""
     is_used = {
         UNACKED: any(row.held for row in rows),
         OWN: any(curve.peak for row in rows if row.held for curve in row.ready),
-        look.ready: any(row.total.peak for row in rows if not row.held),
+        READY: any(row.total.peak for row in rows if not row.held),
         BRIEF: any(end - start >= MIN_EXPLAINED for row in rows for start, end in row.brief),
         NO_DATA: any(row.gaps or not row.total.times for row in rows if row.held or row.ready),
     }
     if is_used[OWN]:
-        del is_used[look.ready]  # one entry explains blue, and the queues' rows have names
+        del is_used[READY]  # one entry explains blue, and the queues' rows have names
     return [style for style in is_used if is_used[style]]
 
 
@@ -94,7 +71,7 @@ class LoadPanel:
         shapes: dict[Style, list[_Shape]] = {
             NO_DATA: [],
             BRIEF: [],
-            self._look.ready: [],
+            READY: [],
             OWN: [],
             UNACKED: [],
         }
@@ -108,7 +85,7 @@ class LoadPanel:
             shapes[BRIEF] += self._boxes(band, row.brief, BRIEF_HEIGHT)
             shapes[UNACKED] += self._areas(band, row.unacknowledged.steps)
             if any(curve.peak for curve in row.ready):
-                shapes[OWN if row.held else self._look.ready] += self._areas(band, row.total.steps)
+                shapes[OWN if row.held else READY] += self._areas(band, row.total.steps)
             baselines += [self._level(band.base, step.start, step.end) for step in row.complete.steps]
             self._label_row(run, series, row, band)
         levels = {*self._scale.ticks(self._look.line), *(band.base for band in self._scale.bands)}
@@ -130,8 +107,9 @@ class LoadPanel:
         scale = self._scale
         ticks = scale.ticks(self._look.line)
         numbers = [f"{value:,}" for value in ticks.values()]
-        muted = self._look.text_style(color=self._look.muted)
-        self._axes.tick_params(axis="y", length=3, pad=2, color=self._look.muted)
+        gray = self._look.color(GREY)
+        muted = self._look.tight_text_style(color=gray)
+        self._axes.tick_params(axis="y", length=3, pad=2, color=gray)
         self._axes.tick_params(axis="y", which="minor", length=0, pad=72 * numbers_width(scale, self._look))
         self._axes.set_yticks([height / scale.unit for height in ticks], numbers, **muted)
         middles = [
@@ -139,7 +117,7 @@ class LoadPanel:
             for band, name in zip(scale.bands, names, strict=True)
         ]
         self._axes.yaxis.remove_overlapping_locs = False
-        style = self._look.text_style(va="center")
+        style = self._look.tight_text_style(va="center", color=self._look.color(INK))
         self._axes.set_yticks([middle / scale.unit for middle in middles], names, minor=True, **style)
         spines = [[(0.0, self._y(band, 0)), (0.0, self._y(band, band.top))] for band in scale.bands]
         self._add_lines(spines, linewidth=1, zorder=2)
@@ -149,7 +127,7 @@ class LoadPanel:
         place = self._axes.transData + ScaledTranslation(2 * TEXT_GAP, 0, self._axes.figure.dpi_scale_trans)
         for row, band in zip(rows, self._scale.bands, strict=True):
             if row.kind == "worker" and row.name in totals:
-                style = self._look.text_style(va="bottom", transform=place, linespacing=1.15)
+                style = self._look.tight_text_style(va="bottom", transform=place, linespacing=1.15)
                 self._axes.text(self._seconds, self._y(band, 0), "\n".join(totals[row.name]), **style)
 
     # --- shapes ------------------------------------------------------------------------------
@@ -179,7 +157,7 @@ class LoadPanel:
         return areas
 
     def _add_lines(self, lines: Sequence[_Shape], **style: Any) -> None:
-        collection = LineCollection(lines, colors=self._look.muted, clip_on=False, **style)
+        collection = LineCollection(lines, colors=GREY, clip_on=False, **style)
         self._axes.add_collection(collection, autolim=False)
 
     # --- labels ------------------------------------------------------------------------------
@@ -230,11 +208,11 @@ class LoadPanel:
         # The words go on top of whatever is stranded in its queue, or inside it.
         is_inside = stranded >= 0.75 * self._look.line
         lift = -0.15 * self._look.line if is_inside else min(stranded, band.height - self._look.line)
-        color = COAL if is_inside else self._look.alarm
+        color = COAL if is_inside else ALARM
         self._remark(band, (start, self._seconds), options, at=start, lift=lift, color=color, weight="bold")
 
     def _backdrop(self) -> dict[str, Any]:
-        return {"facecolor": self._look.paper, "linewidth": 0, "pad": 0, "alpha": 0.85}
+        return {"facecolor": PAPER, "linewidth": 0, "pad": 0, "alpha": 0.85}
 
     def _number(self, row: Row, band: Band, step: Step) -> bool:
         """Write a step's value inside it, or else above it, wherever that crosses no line. False if neither works."""
@@ -245,7 +223,7 @@ class LoadPanel:
         middle = (step.start + step.end) / 2
         is_stack = bool(row.held) and any(curve.peak for curve in row.ready)
         if fits and height >= line and not is_stack:
-            self._write(band, middle, height - 0.55 * line, text, color=COAL if row.held else self._look.ink)
+            self._write(band, middle, height - 0.55 * line, text, color=COAL if row.held else INK)
         elif band.height - height >= 1.05 * line and (fits or step.value == row.total.peak):
             self._write(band, middle, height + 0.55 * line, text)
         else:
@@ -267,9 +245,7 @@ class LoadPanel:
             length = self._length(text, bold="weight" in style)
             if length <= end - start:
                 middle = (start + end) / 2 if at is None else at + length / 2
-                self._write(
-                    band, middle, lift + 0.6 * self._look.line, text, **{"color": self._look.muted, **style}
-                )
+                self._write(band, middle, lift + 0.6 * self._look.line, text, **{"color": GREY, **style})
                 return True
         return False
 
@@ -285,7 +261,7 @@ class LoadPanel:
             start < time + reach and time - reach < end for start, end in self._labeled[band]
         ):
             self._labeled[band].append((time - reach, time + reach))
-            style = self._look.text_style(ha="center", va="center_baseline", in_layout=False, **style)
+            style = self._look.tight_text_style(ha="center", va="center_baseline", in_layout=False, **style)
             self._axes.text(time, (band.base + height) / self._scale.unit, text, **style)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from matplotlib.lines import Line2D
 
 from labkit.charts import loads_text
-from labkit.charts.chart import HEAD_WIDTH, NAME_WIDTH, PAD, WIDTH, Chart, Panel, Style
+from labkit.charts.chart import NAME_WIDTH, PAD, WIDTH, Chart, Format, Panel, Style
 from labkit.charts.chart_input import ChartInput, run_names, with_names
 from labkit.charts.colours import DONE, GREY, INK, NEUTRAL, REDELIVERED, UNACKNOWLEDGED
 from labkit.charts.loads_text import count_prefix, is_unknown, loads_of
@@ -25,12 +25,12 @@ MOST_WITH_ALL_BARS = 8  # workers that get a bar for each count; more of them ge
 MOST_IN_COLUMN = 16  # workers below each other, if they have one bar each
 
 
-def titled_chart(given: list[ChartInput]) -> Chart:
+def titled_chart(given: list[ChartInput], format: Format) -> Chart:
     """Return an empty chart with the totals in its title and its description."""
     if len(given) == 1:
-        return Chart(loads_text.title(given[0]), loads_text.sentence(given[0]))
+        return Chart(loads_text.title(given[0]), loads_text.sentence(given[0]), format=format)
     title, _ = _headings(given)
-    return Chart(title, " ".join(with_names(given, map(loads_text.sentence, given))))
+    return Chart(title, " ".join(with_names(given, map(loads_text.sentence, given))), format=format)
 
 
 def draw(chart: Chart, given: list[ChartInput]) -> float:
@@ -48,8 +48,8 @@ def draw(chart: Chart, given: list[ChartInput]) -> float:
         parts = [every[at : at + size] for at in range(0, len(every), size)]
     lines = [max(map(len, parts[at : at + columns])) or 1 for at in range(0, len(parts), columns)]
     panels = chart.panels(len(lines), columns, height_ratios=lines)
-    width = min(NAME_WIDTH, WIDTH / columns * (0.5 if low else 0.4))
-    room = HEAD_WIDTH if len(given) == 1 else WIDTH / columns - width - 0.5
+    width = min(NAME_WIDTH, chart.width / columns * (0.5 if low else 0.4))
+    room = None if len(given) == 1 else chart.width / columns - width - 0.5
     for at, (panel, rows) in enumerate(zip(panels, parts, strict=False)):
         run = given[min(at, len(given) - 1)]  # a single run may fill several panels
         names = [f"{load.worker} (gone)" if run.loads.is_gone(load) else load.worker for load in rows]

@@ -8,6 +8,7 @@ from typing import Any, Protocol
 from labkit.base.words import duration, plural, prefetch_limit
 from labkit.charts.chart import WIDTH, Chart, Panel, Style
 from labkit.charts.colours import GREY, INK, NEUTRAL, SHADE
+from labkit.charts.look import own_style
 from labkit.charts.strategy_lines import line_styles
 from labkit.charts.strategy_plan_chart import PlannedStrategies, strategy_plan
 
@@ -43,6 +44,7 @@ class Planned(Protocol):
     def by_hour(self, setting: Any) -> dict[int, float]: ...
 
 
+@own_style()
 def plan(result: Planned | PlannedStrategies) -> Chart:
     """Draw how long tasks wait with each prefetch count and number of workers, with the recommendation as the title.
 

@@ -18,6 +18,7 @@ from labkit.charts.comparison_columns import (
     wait_columns,
 )
 from labkit.charts.comparison_frame import FROM_MODEL, framed
+from labkit.charts.target import Target
 from labkit.results.comparison import Comparison
 
 
@@ -51,7 +52,7 @@ def strategy_plan(result: PlannedStrategies) -> Chart:
             waits = [replace(column, heading=f"{column.heading} with {team}") for column in waits]
         columns = [_fewest_workers(result), *waits[: MAX_COLUMNS - 1]]
     sentence = f"{result.text} {describe_columns(comparison, columns)}"
-    chart = framed(comparison, result.title.replace("`", "'"), sentence, FROM_MODEL, compact=False)
+    chart = framed(comparison, result.title.replace("`", "'"), sentence, FROM_MODEL, Target())
     return draw_columns(chart, comparison, columns, starred=[result.recommended.result], baseline=None)
 
 

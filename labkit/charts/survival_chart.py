@@ -8,6 +8,7 @@ from typing import Any
 from labkit.base.words import listed, plural
 from labkit.charts.chart import LABEL_GAP, Chart, Style, empty_chart
 from labkit.charts.colours import ALARM, PALE, PAPER, READY, TROUBLE
+from labkit.charts.look import own_style
 from labkit.charts.text_metrics import width_of
 from labkit.errors import UsageError
 from labkit.results.survival_result import Cell, SurvivalMatrix, SurvivalResult
@@ -18,6 +19,7 @@ QUEUE_GONE = Style("queue lost, with all its messages", PAPER, "xx", TROUBLE)
 REFUSED = Style("this broker doesn't allow this kind of queue", PALE, "..")
 
 
+@own_style()
 def survival(
     matrix: SurvivalMatrix | Sequence[SurvivalMatrix], predicted: Mapping[tuple[str, str], str] | None = None
 ) -> Chart:

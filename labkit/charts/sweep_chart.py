@@ -5,6 +5,7 @@ from __future__ import annotations
 from labkit.base.words import duration, listed, prefetch_limit
 from labkit.charts.chart import WIDTH, Chart, Style
 from labkit.charts.colours import INK, NEUTRAL
+from labkit.charts.look import own_style
 from labkit.charts.time_scale import TimeScale
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
@@ -14,6 +15,7 @@ from labkit.results.verdict import Standing
 ROW_HEIGHT = 0.46  # inches
 
 
+@own_style()
 def sweep(long: Comparison, tiny: Comparison) -> Chart:
     """Draw both sides of the prefetch trade-off, with one bar per prefetch count on each side.
 

@@ -8,14 +8,15 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache
 
-from matplotlib.font_manager import FontProperties
+from matplotlib import rcParams
+from matplotlib.font_manager import FontProperties, fontManager
 from matplotlib.textpath import TextToPath
 
 from labkit.base.words import cut
 from labkit.loads.common_prefix import common_prefix
 
 SMALL, NORMAL, LARGE = 14, 15, 20  # points: numbers and names, the sentence, the title
-FONT = ["DejaVu Sans"]  # comes with matplotlib, so that a chart is the same everywhere
+FONT = ["DejaVu Sans"]  # comes with matplotlib, and has all the symbols that charts use
 
 # A time stays on one line with its unit, and so does the number in “prefetch 2” or in "(7 lost)".
 _WORD = re.compile(r"\S*\d (?:m?s|min|h|days)\b\S*|\S+ \d+”\S*|\([\d,]+ \w+\)\S*|\S+")
@@ -31,12 +32,33 @@ def without_glyph_warnings() -> Iterator[None]:
         yield
 
 
-@lru_cache(maxsize=4096)
+def font_family() -> tuple[str, ...]:
+    """Return the user's fonts by their real names, so that they outlast a style, followed by a fallback."""
+    names = []
+    for family in rcParams["font.family"]:
+        generic = "sans-serif" if family in ("sans", "sans serif") else family
+        choices = rcParams.get(f"font.{generic}", [family])  # type: ignore[call-overload]
+        names += _first_installed(tuple(choices), len(fontManager.ttflist))
+    return tuple(dict.fromkeys([*names, *FONT]))
+
+
+@lru_cache(maxsize=64)
+def _first_installed(names: tuple[str, ...], font_count: int) -> list[str]:
+    """Return the first font that exists, if any. ``font_count`` invalidates the cache when the user adds a font."""
+    installed = {font.name.lower() for font in fontManager.ttflist}
+    return [name for name in names if name.lower() in installed][:1]
+
+
 def width_of(text: str, size: float = SMALL, bold: bool = False) -> float:
     """Return the width of a text in inches."""
+    return _width_of(text, size, bold, font_family())
+
+
+@lru_cache(maxsize=4096)
+def _width_of(text: str, size: float, bold: bool, family: tuple[str, ...]) -> float:
     if not text:
         return 0.0
-    font = FontProperties(family=FONT, size=size, weight="bold" if bold else "normal")
+    font = FontProperties(family=list(family), size=size, weight="bold" if bold else "normal")
     with without_glyph_warnings():
         return _paths.get_text_width_height_descent(text, font, False)[0] / 72
 
@@ -53,6 +75,22 @@ def fit(text: str, width: float, size: float = SMALL, bold: bool = False) -> lis
             lines.append(line)
         line = shorten(word, width, size, bold)
     return [*lines, line] if line else lines
+
+
+def wrap(text: str, width: float, size: float = SMALL, bold: bool = False) -> list[str]:
+    """Wrap the text without losing any of it: line breaks stay, and a word that is too long is split."""
+    lines = []
+    for paragraph in text.splitlines():
+        line = ""
+        for word in _WORD.findall(paragraph):
+            pieces = [word] if width_of(word, size, bold) <= width else list(word)
+            for piece in [f" {pieces[0]}", *pieces[1:]]:
+                if line and width_of(line + piece, size, bold) > width:
+                    lines.append(line)
+                    line = ""
+                line = (line + piece).lstrip()
+        lines.append(line)
+    return lines
 
 
 def shorten(text: str, width: float, size: float = SMALL, bold: bool = False) -> str:

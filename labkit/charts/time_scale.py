@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -13,6 +14,8 @@ from labkit.charts.text_metrics import width_of
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import SIMULATED_NOTE, speed_up_note
 
+TIME_LABEL = "Time since the first task was published"
+SHORT_TIME_LABEL = "Time since the first task"
 MAX_TICKS = 7
 MINUTE = 60  # seconds
 HOUR = 60 * MINUTE
@@ -60,9 +63,13 @@ class TimeScale:
         if any(run.simulated for run in conditions):
             self.note = f"{SIMULATED_NOTE} {self.note}".rstrip()
 
-    def set_ticks(self, panel: Axes, end: float, max_ticks: int = MAX_TICKS, zero: str = "") -> None:
-        """Put round ticks on an axis of ``end`` real seconds. ``zero`` replaces the first tick's label."""
+    def set_ticks(
+        self, panel: Axes, end: float, max_ticks: int = MAX_TICKS, zero: str = "", width: float = math.inf
+    ) -> None:
+        """Put round ticks on an axis of ``end`` real seconds and ``width`` inches. ``zero`` is the first label."""
         ticks = self._ticks(end, max_ticks, zero)
+        while len(ticks) > 2 and list(ticks)[1] / end * width < 1.2 * max(map(width_of, ticks.values())):
+            ticks = dict(list(ticks.items())[::2])
         panel.set_xticks(list(ticks), ticks.values())
 
     def set_spaced_ticks(self, panel: Axes, end: float, width: float, size: float) -> None:

@@ -108,8 +108,8 @@ class TimelineRows:
         for span in history.spans:
             self.spans[span.worker].append(span)
 
-    def draw(self) -> None:
-        """Draw everything."""
+    def draw(self, with_row_notes: bool = True) -> None:
+        """Draw everything. The notes below the rows are optional, because they need a wide panel."""
         history, by_style = self.history, dict[str, list[Span]]()
         lines = [
             [(max(start, 0), y), (stop, y)]
@@ -129,7 +129,7 @@ class TimelineRows:
                     (hidden if crowded else by_style.setdefault(style_of(span), [])).append(span)
             self._draw_waiting(row, [span for span in self.spans[name] if waited(span)])
             self._draw_hidden(row, hidden)
-            if note := early_ack_note(history, name) if not self.low else "":
+            if note := early_ack_note(history, name) if with_row_notes and not self.low else "":
                 # Beside a long name the axis is short: the note then begins below the name.
                 x, side = (self.reach, "right") if width_of(note) > self.panel.inches[0] else (0, "left")
                 self.panel.write(x, row.note, note, color=ALARM, zorder=4, ha=side)

@@ -305,11 +305,23 @@ def test_text_has_enough_contrast_on_light_and_dark_pages():
     for text in (colours.INK, colours.GREY, colours.ALARM, colours.DEEP_BLUE, colours.DEEP_ORANGE):
         for ground in (colours.PAPER, colours.FAINT):
             assert contrast(text, ground) >= 4.5, (text, ground)
-            assert contrast(to_hex(colours._dark(text)), to_hex(colours._dark(ground))) >= 4.5, (text, ground)
+            assert (
+                contrast(
+                    to_hex(colours._replaced(text, colours._DARK)),
+                    to_hex(colours._replaced(ground, colours._DARK)),
+                )
+                >= 4.5
+            ), (text, ground)
     for style in (style for style in SPANS.values() if not style.thin):  # those have no letters
         ink, ground = colours.ink_on(style.colour), style.colour
         assert contrast(ink, ground) >= 3.4, style  # 14 points and more
-        assert contrast(to_hex(colours._dark(ink)), to_hex(colours._dark(ground))) >= 3.4, style
+        assert (
+            contrast(
+                to_hex(colours._replaced(ink, colours._DARK)),
+                to_hex(colours._replaced(ground, colours._DARK)),
+            )
+            >= 3.4
+        ), style
 
 
 def test_displaying_a_chart_does_not_change_its_light_picture(tmp_path):

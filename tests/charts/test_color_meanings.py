@@ -38,7 +38,7 @@ def themed(request):
     """A function that returns a color as it appears in the theme."""
     if request.param == "light":
         return to_hex
-    return lambda color: to_hex(colours._dark(color))
+    return lambda color: to_hex(colours._replaced(color, colours._DARK))
 
 
 def task_background(selector):
