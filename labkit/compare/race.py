@@ -13,7 +13,7 @@ from labkit.compare.fault_clock import FaultClock, nothing_running
 from labkit.compare.lane import Lane
 from labkit.compare.planning import ComparisonPlan
 from labkit.compare.worker_pool import WorkerPool
-from labkit.errors import CancelledError
+from labkit.errors import CancelledError, WaitTimeoutError
 from labkit.lab import Lab
 from labkit.results.strategy_result import Result
 
@@ -135,7 +135,14 @@ class Race:
                 self._wait_for(threads, lanes, show_progress=False)
                 raise
         if self._errors:
-            raise self._errors[0]
+            error = self._errors[0]
+            if isinstance(error, WaitTimeoutError) and not self._lab.broker.running():
+                raise WaitTimeoutError(
+                    f"RabbitMQ went down or became unreachable during the comparison. {error.what}",
+                    do="Make sure that the broker is running, and then run the comparison again.",
+                    limit=error.limit,
+                ) from error
+            raise error
         if clock.broker_error is not None:
             raise clock.broker_error
 

@@ -8,8 +8,8 @@ from typing import Literal
 from labkit.base.words import duration, plural, some
 from labkit.ledger.evidence import Evidence
 from labkit.results.chance import is_random, may_be_chance
-from labkit.results.doubts import faults_with_victims
-from labkit.results.fault_records import DISCONNECTION, OUTAGE
+from labkit.results.doubts import faults_with_victims, first_outage
+from labkit.results.fault_records import DISCONNECTION, OUTAGE, FaultRecord
 from labkit.results.focus import Group, requested_focus
 from labkit.results.measures import NOISE_SECONDS, TOTAL_TIME
 from labkit.results.phrases import capitalized, factor_text, quoted, time_range
@@ -53,8 +53,9 @@ def sentences(verdict: Verdict, audience: Audience) -> Iterator[str]:
         yield f"The times for {names(shedding)} cover only the tasks that were done."
     if _may_be_timing(results):
         yield "Whether a fault causes a duplicate depends on its exact timing, so another run may differ."
-    yield from fault_sentences(results)
-    yield from _downtime(results)
+    # The headline already covers an outage that was the only fault.
+    if len(faults_with_victims(results)) > 1 or not first_outage(results):
+        yield from fault_sentences(results)
     if verdict.focus == "key":
         others, busiest = verdict.groups
         yield f"{capitalized(_members(busiest))}, and {_members(others)}."
@@ -112,10 +113,24 @@ def fault_sentences(results: Sequence[Result]) -> Iterator[str]:
             place = "In both runs" if len(results) == 2 else "In every run"
         else:
             place = f"With {names(victims)}"
-        after = fault.after * victims[0].facts.conditions.speed_up
-        by_place.setdefault(place, []).append(f"{fault.event} after {duration(after)}")
+        by_place.setdefault(place, []).append(_timed(fault, victims))
     for place, faults in by_place.items():
         yield f"{place}, {some(faults, MAX_FAULTS_NAMED)}."
+
+
+def outage_clause(results: Sequence[Result]) -> str:
+    """Return when the workers lost the broker, as the beginning of a headline, or "" if they never did."""
+    outage = first_outage(results)
+    if outage is None:
+        return ""
+    fault, victims = outage
+    if len(victims) < len(results):
+        return f"With {names(victims)}, {_timed(fault, victims)}"
+    return capitalized(_timed(fault, victims))
+
+
+def _timed(fault: FaultRecord, victims: Sequence[Result]) -> str:
+    return f"{fault.event} after {duration(fault.after * victims[0].facts.conditions.speed_up)}"
 
 
 def speed_up_sentence(results: Sequence[Result]) -> str:
@@ -127,7 +142,8 @@ def speed_up_sentence(results: Sequence[Result]) -> str:
     return f"The workload ran at {factors} speed, and all times are converted back to its original speed."
 
 
-def _downtime(results: Sequence[Result]) -> Iterator[str]:
+def outage_sentences(results: Sequence[Result]) -> Iterator[str]:
+    """Yield what is known about an outage, and what it means for the times."""
     if any(fault.kind == DISCONNECTION for result in results for fault in result.facts.faults):
         yield "This comparison didn't cause the lost connections, so RabbitMQ was probably restarted or unreachable."
     victims = [
@@ -138,6 +154,10 @@ def _downtime(results: Sequence[Result]) -> Iterator[str]:
         yield f"The broker was down for {time_range(downtimes)}."
     elif downtimes:
         yield f"A restart can't be sped up, so the outage covered {time_range(downtimes)} of the workload's time."
+    if outage := first_outage(results):
+        fault, interrupted = outage
+        if any(max(result.facts.arrivals.values(), default=0.0) > fault.after for result in interrupted):
+            yield "Waits count from publishing, so they can leave out time that the producer spent reconnecting."
 
 
 def _members(group: Group) -> str:

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from itertools import combinations, product
 from typing import Literal, NamedTuple
 
-from labkit.results.fault_records import FaultRecord
-from labkit.results.measures import TOTAL_TIME, Measure
+from labkit.results.fault_records import DISCONNECTION, OUTAGE, FaultRecord
+from labkit.results.measures import TOTAL_TIME, Count, Measure
 from labkit.results.strategy_result import Result
 
 STILL_GOING = 0.1  # seconds that a run must outlast a fault; a fault's time is rounded to that
@@ -22,17 +22,19 @@ class Doubt(NamedTuple):
     - ``speed-up``: The difference is within the overhead, or below 0.05 s on the clock. Use a lower speed-up.
     - ``chance``: Two strategies with the same settings got different results. Use more tasks, or ``repeat``.
     - ``faults``: A fault spared a run in progress, or its timing differed by more than 0.5 s. Schedule the fault.
+    - ``outage``: The workers lost the broker unexpectedly, or an outage held up one run for longer. Try again.
     - ``arrivals``: Only some strategies published their tasks in advance. Use ``publish_first`` for all or none.
     - ``workloads``: The runs had different tasks or speed-ups. Compare runs of one workload.
 
     Attributes:
         reason: The runs had different ``"faults"``, ``"workloads"`` or ``"arrivals"``, so they aren't comparable; or
-            their difference may be due to a ``"speed-up"``, a ``"busy"`` computer or ``"chance"``.
+            their difference may be due to a ``"speed-up"``, a ``"busy"`` computer or ``"chance"``. An ``"outage"``
+            can have either effect.
         results: The results that the doubt is about.
         measure: The measure on which they can't be told apart, or None if the runs aren't comparable.
     """
 
-    reason: Literal["faults", "workloads", "arrivals", "speed-up", "busy", "chance"]
+    reason: Literal["faults", "workloads", "arrivals", "speed-up", "busy", "chance", "outage"]
     results: Sequence[Result]
     measure: Measure | None = None
 
@@ -51,8 +53,19 @@ def faults_with_victims(results: Sequence[Result]) -> list[tuple[FaultRecord, li
     return sorted(faults, key=lambda pair: pair[0].after)
 
 
+def first_outage(results: Sequence[Result]) -> tuple[FaultRecord, list[Result]] | None:
+    """Return the first loss of the broker with the runs that it hit, or None. An unplanned one takes precedence."""
+    for kind, (fault, victims) in product((DISCONNECTION, OUTAGE), faults_with_victims(results)):
+        if fault.kind == kind:
+            return fault, victims
+    return None
+
+
 def incomparability(results: Sequence[Result]) -> Doubt | None:
     """Return why a difference between these runs would say nothing about their strategies, or None."""
+    kinds = {fault.kind for result in results for fault in result.facts.faults}
+    if DISCONNECTION in kinds and len(results) > 1:
+        return Doubt("outage", results)
     for fault, victims in faults_with_victims(results):
         spared = [result for result in results if not result.is_among(victims)]
         if any(result.makespan > fault.after + STILL_GOING for result in spared):
@@ -90,6 +103,37 @@ def inconsistency(
         if is_leading and _are_twins(*pair) and len(measure.leaders(pair)) == 1:
             return Doubt("chance", pair, measure)
     return None
+
+
+def uneven_outage(
+    winners: Sequence[Result], results: Sequence[Result], measures: Sequence[Measure]
+) -> Doubt | None:
+    """Return a doubt if a winner may lead only because its workers got the broker back sooner."""
+    for winner, other in product(winners, results):
+        delay = time_without_broker(other) - time_without_broker(winner)
+        if delay <= 0:
+            continue
+        leads = [measure for measure in measures if measure.beats(winner, other)]
+        if not leads or any(isinstance(measure, Count) for measure in leads):
+            continue
+        if all(measure.is_noise(measure.value(winner) + delay, measure.value(other)) for measure in leads):
+            return Doubt("outage", [winner, other], leads[0])
+    return None
+
+
+def time_without_broker(result: Result) -> float:
+    """Return the seconds from each of the run's outages until its first worker was back, in total."""
+    facts = result.facts
+    seconds = 0.0
+    back = 0.0
+    for down, up in facts.outages:
+        began = max(down, back)
+        reconnects = [
+            start for times in facts.connections.values() for start, _ in times.connected if start > down
+        ]
+        back = min(min(reconnects, default=up), result.makespan)
+        seconds += max(0.0, back - began)
+    return seconds
 
 
 def _workload(result: Result) -> tuple[float, ...]:

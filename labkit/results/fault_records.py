@@ -38,7 +38,10 @@ class FaultRecord(NamedTuple):
         """What happened, as a clause: "worker-1 crashed"."""
         kind = find_fault(self.what)
         if kind is None:
-            events = {OUTAGE: "the broker went down", DISCONNECTION: "every worker lost its connection"}
+            events = {
+                OUTAGE: "the broker went down",
+                DISCONNECTION: "every worker lost its connection to the broker",
+            }
             return events.get(self.what, "a fault happened")
         return kind.past.format(worker=called(self.worker) or "a worker")
 

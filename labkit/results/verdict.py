@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import product
 from typing import NamedTuple
 
-from labkit.results.doubts import Doubt, incomparability, inconsistency, uncertainty
+from labkit.results.doubts import Doubt, incomparability, inconsistency, uncertainty, uneven_outage
 from labkit.results.focus import focus_of, groups_of
 from labkit.results.measures import DROPPED, DUPLICATES, Measure, group_measure, measures_of, tie_breakers_of
 from labkit.results.strategy_result import Result
@@ -129,8 +129,10 @@ class Verdict:
         if trade_off := trade_off or self._price_in_duplicates(winners):
             winners = []
         leaders = [trade_off.leader] if trade_off else winners
-        self.doubt = uncertainty(winners, self.complete, self.all_measures) or inconsistency(
-            leaders, self.complete, self.all_measures
+        self.doubt = (
+            uneven_outage(winners, self.complete, self.all_measures)
+            or uncertainty(winners, self.complete, self.all_measures)
+            or inconsistency(leaders, self.complete, self.all_measures)
         )
         if self.doubt is None:
             self.winners = winners

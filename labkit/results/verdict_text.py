@@ -12,7 +12,7 @@ from labkit.base.words import listed, plural
 from labkit.results import circumstances, failure_causes, timing_causes
 from labkit.results.chance import clear_lead, is_random, may_be_chance
 from labkit.results.circumstances import Audience, names
-from labkit.results.doubts import Doubt
+from labkit.results.doubts import Doubt, time_without_broker
 from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, largest_cost
 from labkit.results.phrases import SIMULATED, capitalized, quoted
 from labkit.results.strategy_result import Result
@@ -21,11 +21,12 @@ from labkit.results.verdict import TradeOff, Verdict
 MAX_IN_HEADLINE = 2  # strategies that are named in one clause
 LARGE_GAP = 1.25  # the ratio between two times from which a title mentions them along with duplicates
 MAY_BE_CHANCE = "; the difference may be chance"
+CANNOT_TELL = "the lab can't tell which strategy is better"
 NOTHING_LOST = "Nothing was lost. "
 
 
 def headline(verdict: Verdict) -> str:
-    """Return the finding in one sentence, without a period, so that it can be a title."""
+    """Return the main finding, after any outage and without a final period, so that it can be a title."""
     return _labeled(verdict, next(_findings(verdict)))
 
 
@@ -33,6 +34,7 @@ def text(verdict: Verdict, audience: Audience = "programmer") -> str:
     """Return the headline, the rest of the findings, and the circumstances."""
     sentences = [f"{finding}." for finding in dict.fromkeys(_findings(verdict)) if finding]
     if any(result.total for result in verdict.results):
+        sentences[1:1] = circumstances.outage_sentences(verdict.results)
         sentences += circumstances.sentences(verdict, audience)
     return _labeled(verdict, " ".join(sentences))
 
@@ -46,10 +48,20 @@ def _labeled(verdict: Verdict, text: str) -> str:
 
 
 def _findings(verdict: Verdict) -> Iterator[str]:
-    """Yield the findings, the most important one first: missing tasks, then duplicates, then speed."""
+    """Yield the findings, the most important one first: an outage, missing tasks, duplicates, and then speed."""
     if not any(result.total for result in verdict.results):
         yield "There were no tasks to compare"
         return
+    outcomes = _outcomes(verdict)
+    outage = circumstances.outage_clause(verdict.results)
+    if verdict.unfair and verdict.doubt is not None and verdict.doubt.reason == "outage":
+        yield f"{outage}, so {CANNOT_TELL}"
+    elif outage:
+        yield f"{outage}. {next(outcomes)}"
+    yield from outcomes
+
+
+def _outcomes(verdict: Verdict) -> Iterator[str]:
     if verdict.shedding is not None:
         yield from _shedding(verdict, verdict.shedding)
         return
@@ -314,14 +326,16 @@ def _tie(verdict: Verdict) -> Iterator[str]:
 
 def _doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
     reason, results, measure = doubt
-    cannot_tell = "the lab can't tell which strategy is better"
+    if reason == "outage":
+        yield from _outage_doubt(verdict, doubt)
+        return
     if measure is None:
         because = {
             "faults": "the runs didn't all experience the same faults",
             "workloads": "the runs didn't have the same workload",
             "arrivals": "their total times and waits aren't comparable",
         }[reason]
-        yield capitalized(f"{cannot_tell}, because {because}")
+        yield capitalized(f"{CANNOT_TELL}, because {because}")
         if reason == "arrivals":
             early, late = results
             yield (
@@ -332,8 +346,8 @@ def _doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
         return
     finding = {
         "speed-up": "it's too close to tell at this speed-up",
-        "busy": f"{cannot_tell}, because this computer was busy",
-        "chance": f"{cannot_tell}, because the same settings gave different results",
+        "busy": f"{CANNOT_TELL}, because this computer was busy",
+        "chance": f"{CANNOT_TELL}, because the same settings gave different results",
     }[reason]
     yield (
         capitalized(finding)
@@ -349,6 +363,21 @@ def _doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
         yield f"{capitalized(measure.noun)} was {values}, but these times may be off by up to {resolution}"
         yield "Try a lower speed-up" if reason == "speed-up" else "Try again when the load is lower"
     yield _others(verdict, measure, results[0], results)
+
+
+def _outage_doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
+    _, results, measure = doubt
+    if measure is None:
+        yield "Run the comparison again, or schedule a broker fault to test an outage on purpose"
+        return
+    sooner, later = results
+    delay = later.facts.time_text(time_without_broker(later) - time_without_broker(sooner))
+    yield f"Between {names(results)}, {CANNOT_TELL}"
+    yield (
+        f"{capitalized(measure.noun)} was {measure.text(sooner)} with {quoted(sooner.name)} and"
+        f" {measure.text(later)} with {quoted(later.name)}, whose workers went {delay} longer without the broker"
+    )
+    yield _others(verdict, measure, sooner, results)
 
 
 def _cause(verdict: Verdict, measure: Measure, better: Result, worse: Result) -> str:

@@ -320,7 +320,22 @@ def test_a_restart_from_outside_the_race_is_noticed(lab, referee):
     lab.broker.restart()
     comparison = referee.results()
     assert [[fault.kind for fault in result.facts.faults] for result in comparison] == [["disconnection"]] * 2
-    assert not comparison.verdict.unfair
+    assert (comparison.verdict.doubt.reason, comparison.winners) == ("outage", [])
+    assert comparison.headline.startswith("Every worker lost its connection")
+
+
+@pytest.mark.night
+def test_a_broker_that_stays_down_is_named_before_the_timeout(lab, referee):
+    if not lab.broker.can_restart:
+        pytest.skip("This broker can't be restarted.")
+    referee.start(lab, ["prefetch", "prefetch=2"], [25] * 400, timeout=5)
+    referee.until_stuck()
+    lab.broker.kill()
+    try:
+        with pytest.raises(TimeoutError, match=r"^RabbitMQ went down"):
+            referee.results()
+    finally:
+        lab.broker.start()
 
 
 @pytest.mark.night

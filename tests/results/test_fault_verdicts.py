@@ -5,7 +5,7 @@ import random
 import pytest
 from support.simulated_runs import fault, scripted, simulated, workload
 
-from labkit import tasks
+from labkit import charts, tasks
 from labkit.charts.comparison_columns import columns_of
 from labkit.charts.comparison_timeline import comparison_timeline
 from labkit.compare import simulate
@@ -38,17 +38,36 @@ def restarted(name, hoards, outage=(), noticed=1.0, **about):
     )
 
 
-@pytest.mark.parametrize("outage", [OUTAGE, ()])
-def test_a_worker_that_gets_the_whole_backlog_after_a_restart(outage):
-    comparison = Comparison((restarted("a", True, outage), restarted("b", False, outage, noticed=2.0)))
+def test_a_worker_that_gets_the_whole_backlog_after_a_restart():
+    comparison = Comparison((restarted("a", True, OUTAGE), restarted("b", False, OUTAGE, noticed=2.0)))
+    assert comparison.headline.startswith("The broker went down after 0.50 s. ")
     assert all(part in comparison.headline for part in ("11 s", "7.0 s", "2 tasks twice"))
     assert "Ada was the first to resubscribe, and got all 8 remaining tasks" in comparison.text
-    assert ("probably restarted" in comparison.text) is (not outage)
-    assert [fault.kind for fault in comparison[0].facts.faults] == ["outage" if outage else "disconnection"]
+    assert [result.name for result in comparison.winners] == ["b"]
+
+
+def test_an_outage_from_outside_comes_first_and_leaves_no_winner():
+    comparison = Comparison((restarted("a", True), restarted("b", False, noticed=2.0)))
+    assert [fault.kind for fault in comparison[0].facts.faults] == ["disconnection"]
+    assert (comparison.winners, comparison.verdict.trade_off) == ([], None)
+    assert "2 tasks twice" in comparison.text and "11 s" not in comparison.text
+    for title in (charts.comparison(comparison).title, Comparison(comparison.results[:1]).headline):
+        assert title.startswith("Every worker lost its connection to the broker after 1.0 s")
+
+
+@pytest.mark.parametrize(("back", "winners"), [(3, ["a"]), (5, [])])
+def test_reconnecting_sooner_does_not_make_a_winner(back, winners):
+    def interrupted(name, back, start):
+        events = [*OUTAGE, (0.5, Kind.DISCONNECTED, None, "Ada"), (back, Kind.CONNECTED, None, "Ada")]
+        return scripted(name, EIGHT[:1], [(1, "Ada", start, start, start + 1)], events)
+
+    comparison = Comparison((interrupted("a", 3, 3.1), interrupted("b", back, 5.1)))
+    assert [result.name for result in comparison.winners] == winners
+    assert ("2.0 s longer" in comparison.text) is (not winners)
 
 
 def test_the_title_shows_a_large_gap_whichever_strategy_is_the_baseline():
-    results = [restarted("a", False), restarted("b", True), restarted("c", False)]
+    results = [restarted(name, name == "b", OUTAGE) for name in "abc"]
     assert all(part in Comparison(tuple(results)).headline for part in ("11 s", "7.0 s", "twice"))
 
 
@@ -58,7 +77,7 @@ def test_connections_that_the_comparison_cut_are_not_taken_for_a_restart():
 
 
 def test_a_restart_during_only_one_run_makes_the_comparison_unfair():
-    assert Comparison((restarted("a", False), simulated("b", EIGHT, TEAM))).verdict.doubt.reason == "faults"
+    assert Comparison((restarted("a", False), simulated("b", EIGHT, TEAM))).verdict.doubt.reason == "outage"
 
 
 def test_a_worker_is_idle_only_while_it_is_there():

@@ -360,10 +360,9 @@ def test_duplicates_come_first_with_their_cause_whatever_the_focus():
     comparison = Comparison((with_duplicates("few", 2, 4.0), with_duplicates("many", 20, 4.0)))
     assert winners(comparison) == ["few"]
     assert comparison.text.startswith(
-        "“many” processed 20 tasks twice; “few” processed 2 tasks twice. With “many”, the broker hadn't yet stored 20"
-        " acknowledgements when it went down, so RabbitMQ redelivered those tasks. “few” did best, with fewer"
-        " duplicates. Both strategies took about 4.0 s overall. In both runs, the broker was killed after 1.0 s. The"
-        " broker was down for 0.91 s."
+        "The broker was killed after 1.0 s. “many” processed 20 tasks twice; “few” processed 2 tasks twice. The broker"
+        " was down for 0.91 s. With “many”, the broker hadn't yet stored 20 acknowledgements when it went down, so"
+        " RabbitMQ redelivered those tasks. “few” did best, with fewer duplicates. Both strategies took about 4.0 s"
     )
 
 
