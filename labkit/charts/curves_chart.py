@@ -90,7 +90,7 @@ def curves(
         what = f"Expected a study to draw, got {type(study).__name__}."
         raise UsageError(what, do="Pass the result of labkit.compare.study().", field="study")
     if title is None and not compact:
-        title = getattr(study, "title", "") or None
+        title = study.title or None
     return render(partial(_draw, study), compact=compact, ax=ax, title=title, figsize=figsize)
 
 

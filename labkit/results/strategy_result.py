@@ -213,10 +213,11 @@ class Result:
     def bound_ratio(self) -> float | None:
         """The total time divided by ``bound``, or None if the bound doesn't apply.
 
-        The bound doesn't apply if the tasks have no cost, if a fault was injected or if some tasks weren't finished.
+        The bound doesn't apply if the tasks have no cost, if a fault happened or if some tasks weren't finished.
         It also doesn't apply if the run beat it, which means that a worker sped up during the run.
         """
-        if self.run.about.get("faults"):  # the bound assumes that the team never changes
+        # The bound assumes that the team never changes.
+        if self.run.about.get("faults") or self.facts.lost_broker:
             return None
         if not self.bound or not self.complete or self.makespan < self.bound * (1 - TIMING_ERROR):
             return None
