@@ -91,7 +91,7 @@ def _title_of_several(names: list[str], courses: list[_Course]) -> str:
     high, high_name = max(peaks, key=lambda peak: peak[0])
     if not high:
         return "No messages were waiting in the queue in any sample"
-    waited = f"Up to {plural(high, 'message')} waited in the queue"
+    waited = f"Samples show up to {plural(high, 'message')} in the queue"
     if low < high:
         fewest = f"at most {low:,}" if low else "none"
         return f"{waited} with “{high_name}”, but {fewest} with “{low_name}”"
@@ -132,10 +132,10 @@ class _Course:
         if unacked >= ready and not self.unacked[-1] and self.ready[-1] >= 0.9 * unacked:
             return f"{plural(unacked, 'unacknowledged message')} went back to the queue"
         if not ready:
-            return f"Workers held up to {plural(unacked, 'message')}, and none waited in the queue"
+            return f"Samples show up to {plural(unacked, 'message')} at workers, and none in the queue"
         if not unacked:
-            return f"Up to {plural(ready, 'message')} waited in the queue"
-        return f"Up to {plural(ready, 'message')} waited in the queue, and workers held up to {unacked:,}"
+            return f"Samples show up to {plural(ready, 'message')} in the queue"
+        return f"Samples show up to {plural(ready, 'message')} in the queue and {unacked:,} at workers"
 
     def sentence(self) -> str:
         """Return both curves in words, and what happened meanwhile."""

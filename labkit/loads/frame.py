@@ -15,7 +15,15 @@ from labkit.loads.series import LoadSeries
 if TYPE_CHECKING:
     from pandas import DataFrame
 
-COUNTS = ("unacknowledged", "own_ready", "ready", "total_unacknowledged", *COUNTED, "raw_unacknowledged")
+COUNTS = (
+    "unacknowledged",
+    "own_ready",
+    "ready",
+    "total_unacknowledged",
+    *COUNTED,
+    "raw_unacknowledged",
+    "direct_ready",
+)
 DTYPES = {"seconds": "float64", "worker": TEXT, **dict.fromkeys(COUNTS, "Int64")}
 
 
@@ -25,27 +33,35 @@ def loads_frame(loads: Loads) -> DataFrame:
     origin = samples[0].time if loads.origin is None and samples else loads.origin or 0.0
     # The chart starts at the origin, so the samples before it need a series of their own.
     earlier = [sample for sample in samples if sample.time < origin]
+    series = LoadSeries(loads, loads.origin)
+    earlier_series = LoadSeries(replace(loads, samples=earlier))
     rows = [
-        *_rows(earlier, LoadSeries(replace(loads, samples=earlier)), origin),
-        *_rows(samples[len(earlier) :], LoadSeries(loads, loads.origin), origin),
+        *_rows(earlier, earlier_series, list(series.workers), origin),
+        *_rows(samples[len(earlier) :], series, list(series.workers), origin),
     ]
     return frame_of_rows(rows, DTYPES)
 
 
-def _rows(samples: list[Sample], series: LoadSeries, origin: float) -> Iterator[dict[str, Any]]:
+def _rows(
+    samples: list[Sample], series: LoadSeries, workers: list[str], origin: float
+) -> Iterator[dict[str, Any]]:
     for index, sample in enumerate(samples):
         ready = series.ready.values[index]
         queues: dict[str, Any] = {"seconds": sample.time - origin, "ready": ready}
         if sample.api_depth is not None and ready is not None:
             queues["total_unacknowledged"] = sample.api_depth.unacknowledged
-        if not sample.loads:
+        if series.loads.origin is not None:  # a watch has only the API
+            queues["direct_ready"] = sample.ready
+        if not workers:
             yield queues
-        for load in sample.loads:
-            row = {**queues, "worker": load.worker}
-            row["unacknowledged"] = series.workers[load.worker].values[index]
+        reported = {load.worker: load for load in sample.loads if not load.late or load.delivered}
+        for worker in workers:
+            row = {**queues, "worker": worker}
+            if worker in series.workers:
+                row["unacknowledged"] = series.workers[worker].values[index]
             if series.queues:
-                row["own_ready"] = series.own[load.worker].values[index] if load.worker in series.own else 0
-            if not load.late or load.delivered:
+                row["own_ready"] = series.own[worker].values[index] if worker in series.own else 0
+            if load := reported.get(worker):
                 row |= {name: getattr(load, name) for name in COUNTED}
                 row["raw_unacknowledged"] = load.unacknowledged
             yield row

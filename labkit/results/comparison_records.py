@@ -51,7 +51,7 @@ def columns_of(verdict: Verdict, title: str = "") -> Columns:
         "published": lambda result: result.published,
         "workers": lambda result: result.workers,
         "makespan_seconds": lambda result: result.makespan,
-        "ratio_to_greedy": lambda result: result.ratio,
+        "ratio_to_greedy": lambda result: result.ratio if result.complete else None,
         "ratio_to_lower_bound": lambda result: result.bound_ratio,
         "burst_median_seconds": lambda result: median(result.bursts) if result.bursts else None,
         "waiting_median_seconds": lambda result: result.waiting_median if _has_waits(result) else None,

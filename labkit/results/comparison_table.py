@@ -148,8 +148,8 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         "Load balance",
         lambda result: result.spread,
         lambda result: f"{result.spread:.2f}",
-        "Jain's fairness index, which is 1 if all workers were equally busy and 0.5 if one of two workers did all"
-        " the work",
+        "Jain's fairness index of how busy each worker was while it was connected. It is 1 if all were"
+        " equally busy, and 0.5 if one of two sat idle",
     )
     yield _count("Redelivered", lambda result: result.redelivered)
     yield _count(

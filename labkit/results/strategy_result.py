@@ -41,8 +41,8 @@ class Result:
         bound: A calculated lower bound on the total time, which no schedule can beat.
         waiting_median: The median wait, from when a task was published until a worker started it.
         waiting_95: The 95th percentile of that wait.
-        spread: Jain's fairness index of how busy the workers were. It is 1 if the work was spread evenly, and 1/n
-            if one of n workers did all of it.
+        spread: Jain's fairness index of how busy each worker was while it was connected. It is 1 if all were equally
+            busy, and 1/n if all but one of n workers sat idle.
         throughput: The number of tasks finished per second.
         published: The number of tasks that were published.
         done: The number of tasks that were finished.

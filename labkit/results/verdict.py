@@ -66,6 +66,10 @@ class Verdict:
         shedding: The same as ``trade_off`` if its leader had shorter waits because it dropped tasks, or else None.
     """
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Pickle and copy only the results, because the measures hold functions."""
+        return type(self), (self.results,)
+
     def __init__(self, results: Sequence[Result]) -> None:
         self.results = list(results)
         chosen = [result for result in results if result.facts.conditions.is_baseline]

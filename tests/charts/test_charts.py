@@ -654,9 +654,9 @@ def test_neighbouring_bars_thinner_than_a_pixel_are_merged_but_gaps_are_kept():
 @pytest.mark.parametrize(
     ("peaks", "title"),
     [
-        ((5, 1), "Up to 5 messages waited in the queue with “a”, but at most 1 with “b”"),
-        ((0, 1), "Up to 1 message waited in the queue with “b”, but none with “a”"),
-        ((2, 2), "Up to 2 messages waited in the queue in both runs"),
+        ((5, 1), "Samples show up to 5 messages in the queue with “a”, but at most 1 with “b”"),
+        ((0, 1), "Samples show up to 1 message in the queue with “b”, but none with “a”"),
+        ((2, 2), "Samples show up to 2 messages in the queue in both runs"),
         ((0, 0), "No messages were waiting in the queue in any sample"),
     ],
 )
@@ -668,7 +668,7 @@ def test_the_title_of_several_backlogs_compares_their_peaks(peaks, title):
 def test_the_curve_has_the_values_of_the_samples():
     run = ready((-0.5, 0, 0), (0.05, 0, 0), (0.6, 5, 3), (1.1, 2, 4), (2.1, 0, 0)).build()
     chart = charts.backlog(run)
-    assert chart.title == "Up to 5 messages waited in the queue, and workers held up to 4"
+    assert chart.title == "Samples show up to 5 messages in the queue and 4 at workers"
     ready_line, held_line = (
         [(round(x, 2), y) for x, y in zip(line.get_xdata(), line.get_ydata(), strict=True)]
         for line in chart.axes[0].lines if line.get_marker() == "o"

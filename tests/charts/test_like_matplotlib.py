@@ -91,8 +91,7 @@ def test_a_chart_has_exactly_the_size_and_the_title_that_were_asked_for(name):
 
 
 def test_a_studys_own_title_is_the_default():
-    named = copy.copy(studied())
-    vars(named)["title"] = "Wartezeit"
+    named = study(workload="poisson:count=50", seeds=2, title="Wartezeit")
     assert charts.curves(named).get_suptitle() == "Wartezeit"
     assert charts.curves(named, title="", ax=Figure().subplots()).get_title() == ""
 

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from support.sampled_runs import GONE, SILENT, sampled, swamped
+from support.sampled_runs import GONE, READY_OVER_AMQP, SILENT, sampled, swamped
 
 from labkit.loads import Loads, Sample
 
@@ -30,6 +30,7 @@ def test_samples_before_the_first_task_have_negative_times():
     loads = sampled(Ada=[0, 0, 3, 2]).loads
     frame = replace(loads, origin=loads.samples[2].time).to_dataframe()
     assert frame[["seconds", "unacknowledged"]].to_numpy().tolist() == [[-2, 0], [-1, 0], [0, 3], [1, 2]]
+    assert {*frame.direct_ready} == {READY_OVER_AMQP}
 
 
 def test_a_queue_without_workers_keeps_its_rows():

@@ -5,6 +5,7 @@ import pickle
 import re
 import subprocess
 import sys
+from dataclasses import replace
 
 import numpy as np
 import pandas as pd
@@ -141,6 +142,12 @@ def test_a_comparison_s_frame_is_its_csv_file(tmp_path):
     pd.testing.assert_frame_equal(frame, saved.astype(frame.dtypes), atol=1e-6)
     assert frame.strategy[frame.winner].tolist() == [result.name for result in comparison.winners]
     assert frame.waiting_mean_seconds.notna().tolist() == [result.complete for result in comparison]
+
+
+def test_losing_tasks_doesn_t_improve_the_ratio_to_the_ideal():
+    results = tuple(replace(result, greedy=1.0) for result in simulated_runs.crash())
+    frame = Comparison(results).to_dataframe()
+    assert frame.lost.any() and frame.ratio_to_greedy.isna().equals(frame.done < frame.published)
 
 
 def test_unknown_waits_are_missing_from_a_comparison():

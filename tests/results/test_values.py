@@ -58,6 +58,7 @@ def test_a_strategy_s_result_is_short_and_a_comparison_still_displays_its_table(
     comparison = Comparison.load(RACE)
     assert len(repr(comparison.winners)) < 200
     assert pretty(comparison) == comparison.table()
+    assert repr(pickle.loads(pickle.dumps(comparison.verdict)).winners) == repr(comparison.winners)
     assert pd.DataFrame(comparison).done.tolist() == [28] * 3
 
 

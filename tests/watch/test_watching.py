@@ -115,7 +115,8 @@ def test_totals_start_with_the_watch_and_continue_after_a_reconnect():
     )
     assert {name: load.delivered for name, load in watch.workers.items()} == {"Ada": 10, "Ben": 5}
     assert [sample.loads[0].stale for sample in watch.loads.samples] == [False, False, True, False]
-    assert watch.loads.to_dataframe().unacknowledged.isna().tolist() == [False, False, True, False, False]
+    held = watch.loads.to_dataframe().pivot(index="seconds", columns="worker", values="unacknowledged")
+    assert held.notna().to_dict("list") == {"Ada": [True, True, False, True], "Ben": [False] * 3 + [True]}
 
 
 def test_a_channel_that_is_missing_from_one_listing_is_not_counted_twice():

@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, product
 from statistics import median
 
+import numpy as np
+
 from labkit.base.words import duration, listed, plural, some
 from labkit.results.curves.curves import WORK, Curves, Dot, Point
 from labkit.results.overhead import overhead_text
@@ -220,9 +222,10 @@ def warnings(curves: Curves) -> Iterator[str]:
         durations = curves.samples[WORK].mean(axis=2).min(axis=0)
         strategy = int(durations.argmin())
         if 0 < NOTABLE_OVERHEAD * durations[strategy] < curves.overhead:
+            whose = f" for {quoted(curves.labels[strategy])}" if np.ptp(durations) > curves.overhead else ""
             yield (
-                f"The overhead is up to {curves.overhead / durations[strategy]:.0%} of the average task's duration for"
-                f" {quoted(curves.labels[strategy])}, so the results may differ from a textbook's, which has none."
+                f"The overhead is up to {curves.overhead / durations[strategy]:.0%} of the average task's"
+                f" duration{whose}, so the results may differ from textbook formulas, which ignore it."
             )
 
 
