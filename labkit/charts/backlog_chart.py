@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from functools import partial
 from typing import Any, overload
 
@@ -19,6 +20,7 @@ from labkit.charts.target import AnyAxes, Surface, Target, render
 from labkit.charts.text_metrics import width_of
 from labkit.charts.time_scale import SHORT_TIME_LABEL, TIME_LABEL, TimeScale
 from labkit.charts.trouble_text import disconnects, trouble
+from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
 
 READY = Style("ready", colours.READY)
@@ -114,6 +116,16 @@ class _Course:
         self.ready = [sample.ready for sample in samples]
         self.unacked = [sample.unacknowledged for sample in samples]
         self.end = self.times[-1] if samples else 0.0
+        self.lag = LoadSeries(run.loads).lag.gauges
+
+    @property
+    def known_unacked(self) -> list[float]:
+        """The unacknowledged counts, with NaN for the first zeros, which may date from before the first task."""
+        is_fresh = [
+            count > 0 or time >= self.lag for time, count in zip(self.times, self.unacked, strict=True)
+        ]
+        first = [*is_fresh, True].index(True)
+        return [*[math.nan] * first, *self.unacked[first:]]
 
     @property
     def drawable(self) -> bool:
@@ -163,6 +175,7 @@ def _draw(courses: list[_Course], title: str, text: str, heads: list[str], targe
     chart = target.surface(title, text)
     time_scale = TimeScale(course.history.facts for course in courses)
     chart.caveat(time_scale.note)
+    chart.footnote("The unacknowledged count comes from the management API, so it starts late and lags.")
     panels = chart.panels(len(courses))
     # The labels are placed before the layout, so the size of a panel is an estimate.
     width = chart.width - LABELS_WIDTH
@@ -223,11 +236,12 @@ def _draw_curves(panel: Panel, course: _Course, inch: float, has_end_labels: boo
         if has_end_labels and not any(values) and style is READY and any(course.unacked):
             continue
         fill: dict[str, Any] = {"facecolor": style.colour, "edgecolor": style.colour, "hatch": style.hatch}
-        times, numbers = _with_gaps(course, values)
+        known: Sequence[float] = course.known_unacked if style is UNACKED else values
+        times, numbers = _with_gaps(course, known)
         panel.fill_between(times, numbers, step="post", alpha=0.22, zorder=1, linewidth=0, **fill)
         curve: dict[str, Any] = {"color": style.colour, "zorder": 2, "clip_on": False}
         panel.step(times, numbers, where="post", **(curve | _line_style(style)))
-        panel.plot(course.times, values, "o", markersize=6, **curve)
+        panel.plot(course.times, known, "o", markersize=6, **curve)
         most, at = max(values), course.times[values.index(max(values))]
         # At its end the curve has a label anyway.
         if most and (values[-1] != most or at < 0.9 * course.times[-1]):
@@ -248,7 +262,7 @@ def _draw_curves(panel: Panel, course: _Course, inch: float, has_end_labels: boo
         panel.write(course.times[-1], height, f"{value:,} {style.label}", 0.15, weight="bold", color=colour)
 
 
-def _with_gaps(course: _Course, values: list[int]) -> tuple[list[float], list[float]]:
+def _with_gaps(course: _Course, values: Sequence[float]) -> tuple[list[float], list[float]]:
     """Return the curve with a gap while the broker was down, because nothing is known of the queue then."""
     points: list[tuple[float, float]] = []
     for number, (at, value) in enumerate(zip(course.times, values, strict=True)):

@@ -674,7 +674,7 @@ def test_the_curve_has_the_values_of_the_samples():
         for line in chart.axes[0].lines if line.get_marker() == "o"
     )  # fmt: skip
     assert ready_line == [(0, 0), (0.5, 5), (1, 2), (2, 0)]
-    assert held_line == [(0, 0), (0.5, 3), (1, 4), (2, 0)]
+    np.testing.assert_equal(held_line, [(0, np.nan), (0.5, 3), (1, 4), (2, 0)])
     assert chart.sentence == (
         "The ready count peaked at 5 after 0.50 s and ended at 0."
         " The unacknowledged count peaked at 4 after 1.0 s and ended at 0."
@@ -689,6 +689,12 @@ def test_the_title_says_that_unacknowledged_messages_grew_or_were_requeued():
     assert chart.sentence.endswith(" w stopped at 2.5 s.")
     chart = charts.backlog(ready((0.1, 0, 0), (1.1, 0, 10), (2.1, 0, 20)).build())
     assert chart.title == "The unacknowledged count rose to 20 and stayed there"
+
+
+def test_an_unacknowledged_count_of_zero_is_drawn_only_once_it_can_be_fresh():
+    chart = charts.backlog(ready((0.1, 9, 0), (1.1, 9, 0), (3.1, 9, 0), (4.1, 5, 4)).build())
+    _, held = (line.get_ydata() for line in chart.axes[0].lines if line.get_marker() == "o")
+    np.testing.assert_equal(list(held), [np.nan, np.nan, 0, 4])
 
 
 def test_the_backlog_has_a_gap_while_the_broker_is_down():

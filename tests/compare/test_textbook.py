@@ -149,3 +149,10 @@ def test_a_scenario_is_long_enough_to_slow_down_under_load():
         index="utilization", columns="strategy", values="finish_mean_seconds"
     ).to_numpy()
     assert (heavy > 1.5 * light).all()
+
+
+def test_values_that_only_tie_with_the_best_aren_t_all_called_the_lowest():
+    result = study(["prefetch"], [10, 1] * 100, vary="prefetch=1,2,200")
+    times = result.to_dataframe().makespan_seconds
+    assert times[0] != times[1] and abs(times[0] / times[1] - 1) < 0.02
+    assert "too close to call" in result.headline

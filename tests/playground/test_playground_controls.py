@@ -415,7 +415,7 @@ def test_the_curves_tab_draws_a_measure_of_one_class(page):
     enter(page, "measure", "wait-p99")
     enter(page, "measured_class", "long")
     assert drawn(page).quantity.column == "class_long_waiting_99_percent_seconds"
-    page.receive({"action": "set", "name": "workload", "value": "flood"})
+    page.receive({"action": "set", "name": "scenario", "value": "flood"})
     assert drawn(page).quantity.column == "waiting_99_percent_seconds"
 
 

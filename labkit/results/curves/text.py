@@ -152,7 +152,8 @@ def _single_line(curves: Curves) -> str:
         return f"{subject} goes from {reading(usable[0])} to {reading(usable[-1])}"
     doubt = ", but that may be chance" if curves.may_be_chance else ""
     condition = "" if all(point.complete for point in points) else ", of the runs that did every task"
-    return f"{subject} is lowest {_where(curves, best)}{condition}{doubt}"
+    rank = "lowest" if len(best) == 1 else "lowest, or too close to call,"
+    return f"{subject} is {rank} {_where(curves, best)}{condition}{doubt}"
 
 
 def _where(curves: Curves, positions: Sequence[int]) -> str:
