@@ -63,7 +63,7 @@ class Run:
     def __post_init__(self) -> None:
         self._facts: RunFacts | None = None
         self._facts_source: tuple[object, ...] = ()
-        if self.loads.samples and self.loads.origin is None:
+        if self.loads and self.loads.samples and self.loads.origin is None:
             self.loads.origin = self.ledger.first_task_time()
 
     def __getstate__(self) -> dict[str, Any]:

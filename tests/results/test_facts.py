@@ -27,7 +27,14 @@ def test_the_95th_percentile_is_the_wait_at_the_nearest_rank(count, median, p95)
 
 
 def test_waits_can_be_compared_by_their_first_three_values():
-    assert vars(Waits.from_seconds([4, 1, 1])) == {"median": 1, "p95": 4, "count": 3, "longest": 4, "mean": 2}
+    assert vars(Waits.from_seconds([4, 1, 1])) == {
+        "median": 1,
+        "p95": 4,
+        "count": 3,
+        "longest": 4,
+        "mean": 2,
+        "p99": 4,
+    }
     assert Waits.from_seconds([4, 1, 1]) == Waits(1, 4, 3)
     assert not any(vars(Waits.from_seconds([])).values())
 
