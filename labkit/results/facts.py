@@ -66,14 +66,13 @@ class RunFacts:
     # --- tasks -------------------------------------------------------------------------------
 
     @cached_property
-    def published(self) -> dict[str, float]:
-        """The ledger's time at which each task was first published, by task ID, if the lab saw that."""
+    def _published(self) -> dict[str, float]:
         return _first_times(self.ledger.events({Kind.PUBLISHED}))
 
     @cached_property
     def tasks(self) -> list[Task]:
         """The tasks, in the order in which they were published."""
-        task_ids = dict.fromkeys([*self.published, *self.ledger.task_ids()])
+        task_ids = dict.fromkeys([*self._published, *self.ledger.task_ids()])
         return [self.ledger.task(task_id) or Task(task_id, b"") for task_id in task_ids]
 
     @cached_property
@@ -206,7 +205,7 @@ class RunFacts:
     @cached_property
     def times(self) -> TaskTimes:
         """When each task was ready, started and finished."""
-        ready = {task.id: max(0.0, self.published.get(task.id, 0.0) - self.start) for task in self.tasks}
+        ready = {task.id: max(0.0, self._published.get(task.id, 0.0) - self.start) for task in self.tasks}
         finished = {task_id: time - self.start for task_id, time in _first_times(self.finishes).items()}
         started = {task_id: attempt.started for task_id, attempt in self.first_attempts.items()}
         total = max([0.0, *(event.time - self.start for event in self.finishes)])
@@ -274,9 +273,9 @@ class RunFacts:
     @cached_property
     def head_start(self) -> float:
         """How much of the workload's arrival schedule had already passed when the first worker connected."""
-        if not self.published:
+        if not self._published:
             return 0.0
-        return min(max(self.arrivals.values()), self.start - min(self.published.values()))
+        return min(max(self.arrivals.values()), self.start - min(self._published.values()))
 
     # --- workers -----------------------------------------------------------------------------
 

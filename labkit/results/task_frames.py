@@ -10,15 +10,18 @@ from typing import TYPE_CHECKING, Any
 from labkit.base import checks
 from labkit.base.frames import TEXT, data_frame
 from labkit.ledger import Kind
+from labkit.ledger.events import Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.worker_record import Delivery
 from labkit.results.facts import RunFacts
+from labkit.results.task_measures import overtakers
 from labkit.tasks import Task
 
 if TYPE_CHECKING:
     from pandas import DataFrame
 
 Columns = dict[str, Any]
+Moments = list[float | None]  # on the ledger's clock, by task number
 _WHO = {"task": TEXT, "worker": TEXT, "key": TEXT, "task_class": TEXT, "priority": "Int64", "cost": "float64"}
 _TASK_TIMES = ("published", "delivered", "started", "finished", "wait", "duration", "time_to_finish")
 DTYPES = {
@@ -72,46 +75,75 @@ class TaskColumns:
         self.facts = facts
 
     def per_task(self) -> Columns:
-        """Return the columns of ``DTYPES["task"]``, in the order of publishing."""
-        facts = self.facts
-        ledger = facts.ledger
-        times = facts.times
-        numbers = {task_id: number for number, task_id in enumerate(ledger.task_ids())}
-        outcomes = list(ledger.outcomes().values())
-        _, times_done = ledger.task_columns()
-        by_task: list[tuple[Delivery, ...]] = [()] * len(numbers)
-        counts = [0] * len(numbers)
+        """Return the columns of ``DTYPES["task"]``, in the order in which the tasks first appeared.
+
+        The times equal ``facts.times``, but lists by task number are several times as fast as its dictionaries.
+        """
+        ledger = self.facts.ledger
+        task_ids = ledger.task_ids()
+        tasks = [ledger.task(task_id) for task_id in task_ids]
+        states, times_done = ledger.task_columns()
+        outcomes = [outcome.value for outcome in Outcome]
+        published, finished = self._published_and_finished(len(tasks))
+        started = self._first_starts(len(tasks))
+        keyed = {task: time for task, time in zip(tasks, finished, strict=True) if task and task.key}
+        overtaken = overtakers([*keyed], {task.id: time for task, time in keyed.items() if time is not None})
+        return {
+            "task": task_ids,
+            **attributes(tasks),
+            **self._delivery_totals(len(tasks)),
+            "published": [*map(self._time, published)],
+            "started": [*map(self._time, started)],
+            "finished": [*map(self._time, finished)],
+            "wait": [*map(self._since_ready, published, started)],
+            "time_to_finish": [*map(self._since_ready, published, finished)],
+            "outcome": [outcomes[state] for state in states],
+            "times_done": [*times_done],
+            "out_of_order": [task_id in overtaken for task_id in task_ids],
+        }
+
+    def _published_and_finished(self, count: int) -> tuple[Moments, Moments]:
+        published: Moments = [None] * count
+        finished: Moments = [None] * count
+        by_kind: dict[int, Moments] = {Kind.PUBLISHED: published, Kind.FINISHED: finished}
+        # Behind a tap, only the acknowledgement shows that a task has finished.
+        foreign = {number for number, name in enumerate(self._names) if self.facts.records[name].foreign}
+        for time, kind, task, worker, _ in zip(*self.facts.ledger.columns(), strict=True):
+            moments = finished if worker in foreign and kind == Kind.ACKNOWLEDGED else by_kind.get(kind)
+            if moments is not None and task >= 0 and moments[task] is None:
+                moments[task] = time
+        return published, finished
+
+    def _first_starts(self, count: int) -> Moments:
+        earliest = [math.inf] * count
+        starts: Moments = [None] * count
         for delivery in self._deliveries:
-            first, deciding = by_task[delivery.task] or (delivery, delivery)
-            by_task[delivery.task] = first, min(delivery, deciding, key=_done_at)
-            counts[delivery.task] += 1
-        shift = facts.start - self._origin
-        columns: Columns = {name: [] for name in DTYPES["task"]}
-        for task in facts.tasks:
-            number = numbers[task.id]
-            row: dict[str, Any] = {
-                "task": task.id,
-                "published": self._time(facts.published.get(task.id)),
-                "finished": times.finished.get(task.id, math.nan) + shift,
-                "outcome": outcomes[number].value,
-                "deliveries": counts[number],
-                "times_done": times_done[number],
-                "out_of_order": task.id in facts.out_of_order,
-            }
-            attempt = facts.first_attempts.get(task.id)
-            if attempt and attempt.worker not in self._opaque and attempt.how != "handed over":
-                row["started"] = attempt.started + shift
-            if task.id in facts.published:
-                row["wait"] = times.waited[task.id] if "started" in row else None
-                row["time_to_finish"] = times.took.get(task.id)
-            if counts[number]:
-                first, deciding = by_task[number]
-                row["worker"] = self._names[deciding.worker]
-                row["delivered"] = self._time(first.delivered)
-                row["duration"] = self._duration(deciding) if _outcome(deciding) == "done" else None
-            for name, column in columns.items():
-                column.append(row.get(name))
-        return columns | attributes(map(ledger.task, columns["task"]))
+            start = delivery.started
+            if start is None and (
+                delivery.end == Kind.HANDED_OVER or delivery.mode.evidence is Evidence.ANSWERS
+            ):
+                start = delivery.delivered
+            if start is not None and start < earliest[delivery.task]:
+                earliest[delivery.task] = start
+                starts[delivery.task] = None if self._is_hidden(delivery) else start
+        return starts
+
+    def _delivery_totals(self, count: int) -> Columns:
+        delivered = [math.nan] * count
+        durations = [math.nan] * count
+        workers: list[str | None] = [None] * count
+        counts = [0] * count
+        first_done = [math.inf] * count
+        for delivery in self._deliveries:
+            task = delivery.task
+            counts[task] += 1
+            if counts[task] == 1:
+                delivered[task] = self._time(delivery.delivered)
+            if (done_at := _done_at(delivery)) <= first_done[task]:
+                first_done[task] = done_at
+                workers[task] = self._names[delivery.worker]
+                durations[task] = self._duration(delivery) if done_at < math.inf else math.nan
+        return {"worker": workers, "delivered": delivered, "duration": durations, "deliveries": counts}
 
     def per_delivery(self) -> Columns:
         """Return the columns of ``DTYPES["delivery"]``, in the order of delivery."""
@@ -151,13 +183,24 @@ class TaskColumns:
     @cached_property
     def _opaque(self) -> set[str]:
         """The workers of which the lab can't tell when they started a task."""
+        if not any(delivery.mode.evidence is Evidence.ANSWERS for delivery in self._deliveries):
+            return set()
         return {attempt.worker for attempt in self.facts.attempts if attempt.how == "held"}
 
     def _time(self, moment: float | None) -> float:
         return math.nan if moment is None else moment - self._origin
 
+    def _since_ready(self, published: float | None, moment: float | None) -> float:
+        if published is None or moment is None:
+            return math.nan
+        start = self.facts.start
+        return max(0.0, moment - start - max(0.0, published - start))
+
+    def _is_hidden(self, delivery: Delivery) -> bool:
+        return delivery.end == Kind.HANDED_OVER or self._names[delivery.worker] in self._opaque
+
     def _started(self, delivery: Delivery) -> float:
-        if delivery.end == Kind.HANDED_OVER or self._names[delivery.worker] in self._opaque:
+        if self._is_hidden(delivery):
             return math.nan
         starts_on_delivery = delivery.mode.evidence is Evidence.ANSWERS and delivery.mode.parallel is None
         return self._time(delivery.delivered if starts_on_delivery else delivery.started)

@@ -37,6 +37,8 @@ def check_against_facts(run):
     assert (frame.worker.isna() == (frame.deliveries == 0)).all()
     assert not (frame.started < frame.delivered - 1e-9).any() and not (deliveries.duration < 0).any()
     assert frame.wait.dropna().to_dict().items() <= facts.times.waited.items()
+    assert frame.time_to_finish.dropna().to_dict().items() <= facts.times.took.items()
+    assert frame.finished.count() == len(facts.times.finished)
     if not any(record.work_hidden for record in facts.records.values()) and frame.published.notna().all():
         assert frame.wait.count() == len(facts.times.waited)
         assert frame.time_to_finish.dropna().to_dict() == facts.times.took

@@ -124,5 +124,5 @@ def _curves(
         may_be_chance=is_random and (design.seeds == 1 or not varies_with_seed),
         tuned=tuple(strategy for strategy, follows in enumerate(design.follows) if follows),
         kinds=design.kinds,
-        overhead=design.base.overhead if is_simulated else None,
+        overhead=float(design.base.overhead) if is_simulated else None,
     )
