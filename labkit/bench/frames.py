@@ -31,18 +31,20 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     for kind, make in makers.items():
         # The first call also imports pandas.
         make(1).to_dataframe()
-        small, large = (_seconds(make(size), min(rounds, MAX_ROUNDS)) for size in (count, FACTOR * count))
-        name = f"{FACTOR * count:,} {kind} tasks ({large:.1f} s)"
-        measures.append(Measure(name, large / small, f"× {count:,} tasks", MAX_GROWTH))
+        small = make(count)
+        large = make(FACTOR * count)
+        # Each round spends about as long on both sizes, so that changes in the machine's speed affect them alike.
+        pairs = [(_seconds(small, FACTOR), _seconds(large, 1)) for _ in range(min(rounds, MAX_ROUNDS))]
+        growth = median(longer / shorter for shorter, longer in pairs)
+        name = f"{FACTOR * count:,} {kind} tasks ({median(longer for _, longer in pairs):.1f} s)"
+        measures.append(Measure(name, growth, f"× {count:,} tasks", MAX_GROWTH))
     return Section(measures)
 
 
-def _seconds(run: Run, rounds: int) -> float:
-    times = []
-    for _ in range(rounds):
+def _seconds(run: Run, calls: int) -> float:
+    """Return the average time of one call."""
+    began = time.perf_counter()
+    for _ in range(calls):
         # A copy of a recorded run has to compute its facts again.
-        fresh = copy.copy(run)
-        began = time.perf_counter()
-        fresh.to_dataframe()
-        times.append(time.perf_counter() - began)
-    return median(times)
+        copy.copy(run).to_dataframe()
+    return (time.perf_counter() - began) / calls
