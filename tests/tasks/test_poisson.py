@@ -51,9 +51,9 @@ def test_a_comparison_times_the_arrivals_for_its_own_workers(strategy, speeds, p
 
 
 def test_options_can_be_typed_with_their_units():
-    workload = tasks.from_text("poisson:count=3,mean=50ms,utilization=90%,durations=Pareto")
+    workload = tasks.from_text("poisson:count=3,mean=50ms,utilization=90%,durations=Pareto,spread=1.5")
     assert pattern_of(workload).options == {
-        "count": 3, "mean": 0.5, "utilization": 0.9, "durations": "Pareto", "seed": 1,
+        "count": 3, "mean": 0.5, "utilization": 0.9, "durations": "Pareto", "seed": 1, "spread": 1.5,
     }  # fmt: skip
 
 

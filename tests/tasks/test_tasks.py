@@ -257,7 +257,7 @@ def test_ids_count_from_1_and_never_repeat(name):
 
 @pytest.mark.parametrize("recipe", tasks.WORKLOADS.values(), ids=lambda recipe: recipe.name)
 def test_every_workload_has_an_example_with_all_of_its_options(recipe):
-    assert list(recipe.example) == list(inspect.signature(recipe.make).parameters)
+    assert [*recipe.example, *recipe.optional] == list(inspect.signature(recipe.make).parameters)
     assert costs(eval(recipe.code(), {"tasks": tasks})) == costs(recipe())
     assert len(recipe(count=3)) == 3
 
