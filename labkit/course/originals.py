@@ -37,6 +37,12 @@ ANSWER = re.compile(r"\banswers_\w+\.(?:reveal_\w+|check_\w+|ask_ui_question)\b"
 PREDICTS = "predict("
 # Renumbering a lesson doesn't change its experiments.
 LAB_NAME = re.compile(r"(?<=\bLab\()'[^']*'")
+# Courses keep the lessons of the release they were made with. These experiments differ from today's, but the lab's
+# answers still describe them.
+RELEASED_EXPERIMENTS = {
+    "44577a8ebd5e",  # lesson 03: Kill a worker in the middle of a task
+    "c11cf7174f85",  # lesson 04: Make your emails persistent
+}
 
 
 def make_original(path: Path) -> None:
@@ -87,7 +93,8 @@ def _differences(lesson: LessonFile, cell: Cell) -> dict[str, object]:
         return {}
     our_lesson, our_cell = _our_answers()[call[0]]
     differences: dict[str, object] = {}
-    if _experiment(lesson, cell) != _experiment(our_lesson, our_cell):
+    is_released = experiment_digest(lesson, cell) in RELEASED_EXPERIMENTS
+    if not is_released and _experiment(lesson, cell) != _experiment(our_lesson, our_cell):
         differences["adapted"] = True
     our_prediction = _prediction(our_lesson, our_cell)
     if _prediction(lesson, cell) != our_prediction:
@@ -119,14 +126,23 @@ def _cells_behind(lesson: LessonFile, cell: Cell) -> list[Cell]:
     return [candidate for candidate in lesson.cells if candidate in cells]
 
 
+def _sources_behind(lesson: LessonFile, cell: Cell) -> list[str]:
+    """Return the sources of the cells and programs that decide what a cell reports."""
+    sources = [step.source for step in _cells_behind(lesson, cell)]
+    for name, writer in lesson.program_cells(cell).items():
+        if writer.section == cell.section or re.search(rf"\b{re.escape(name)}", "\n".join(sources)):
+            sources.append(writer.source)
+    return sources
+
+
+def experiment_digest(lesson: LessonFile, cell: Cell) -> str:
+    """Return a hash of the experiment that a cell reports. It's the same in every version of Python."""
+    return digest("\n".join(source for source in _sources_behind(lesson, cell) if PREDICTS not in source))
+
+
 def _experiment(lesson: LessonFile, cell: Cell) -> list[str]:
     """Return the code that decides what a cell reports, without comments, imports and predictions."""
-    cells = _cells_behind(lesson, cell)
-    sources = [step.source for step in cells]
-    for name, writer in lesson.program_cells(cell).items():
-        if writer.section == cell.section or any(name in source for source in sources):
-            sources.append(writer.source)
-    statements = [statement for source in sources for statement in _statements(source)]
+    statements = [statement for source in _sources_behind(lesson, cell) for statement in _statements(source)]
     return [LAB_NAME.sub("", statement) for statement in statements if PREDICTS not in statement]
 
 

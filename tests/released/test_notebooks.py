@@ -19,8 +19,9 @@ from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
 from labkit.compat.lesson_10 import _raise_closures_once
+from labkit.course.originals import as_original, experiment_digest
 from labkit.exercises import lesson_10
-from labkit.lesson.lesson_file import HEADING
+from labkit.lesson.lesson_file import HEADING, lesson_in
 
 
 def is_run_elsewhere(commit, lesson):
@@ -113,6 +114,19 @@ def test_the_core_of_a_lesson_of_the_latest_release_runs(lesson, broker, tmp_pat
         pytest.skip("Today's lesson has the same code, and notebooks/test_running.py runs that.")
     run_from_top_to_bottom(f"release {LATEST}, core of {lesson}.ipynb", notebook, tmp_path, request)
     check_options(lesson.partition("_")[0], notebook)
+
+
+@pytest.mark.parametrize("lesson", CORES)
+def test_a_course_from_the_latest_release_counts_as_adapted_only_after_an_edit(lesson, tmp_path):
+    def adapted(text):
+        path = tmp_path / f"{lesson}.ipynb"
+        path.write_text(text, encoding="utf-8")
+        original = lesson_in(as_original(path))
+        return {cell.id: experiment_digest(original, cell) for cell in original.cells if cell.adapted}
+
+    text = released(LATEST, f"notebooks/{lesson}.ipynb")
+    assert adapted(text) == {}, "if the answers still fit, add these to RELEASED_EXPERIMENTS"
+    assert adapted(text.replace("consumers=", "timeout=5, consumers="))
 
 
 def test_a_changed_experiment_in_a_learners_copy_is_explained(broker, tmp_path):
