@@ -1,11 +1,14 @@
 """Record the main pictures from a real run: ``.venv/bin/python docs/images/record.py``.
 
+Add ``stills`` to record only the lessons' stills, or ``stills 02`` for one of them.
 It needs Chromium on the PATH, and Playwright, which ``python3 -m labkit test`` installs.
 """
 
 import io
+import sys
 from pathlib import Path
 
+from lesson_stills import record_stills
 from PIL import Image
 
 from labkit import Lab, Run, Strategy, charts, live, tasks
@@ -96,10 +99,17 @@ def capture_frames(runs: list[Run]) -> list[Image.Image]:
     return frames
 
 
-if __name__ == "__main__":
+def record_readme() -> None:
+    """Save the pictures of the README and the manual."""
     with Lab("readme", seconds_per_dot=LOADS_SECONDS_PER_DOT) as lab:
         record_loads(lab)
     with Lab("readme", seconds_per_dot=RACE_SECONDS_PER_DOT) as lab:
         record_race(lab)
         record_curves(lab)
     record_hands_on()
+
+
+if __name__ == "__main__":
+    if sys.argv[1:2] != ["stills"]:
+        record_readme()
+    record_stills(sys.argv[2:])

@@ -62,6 +62,5 @@ def check_outputs(path, notebook):
         chart = next(cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)
         assert "Ben" in chart.outputs[-1].data["text/plain"] and "image/png" in chart.outputs[-1].data
     if number_of(path) == "01":
-        (fetch,) = (cell for cell in cells if cell.id == "api-fetch")
-        printed = "".join(output.text for output in fetch.outputs)
-        assert printed.startswith("ready in the queue: 0\n") and printed.count("holds 10\n") == 2
+        (plot,) = (cell for cell in cells if cell.id == "api-plot")
+        assert ["image/png" in output.get("data", {}) for output in plot.outputs].count(True) == 1
