@@ -153,7 +153,7 @@ def test_the_overview_of_a_class_links_to_every_lesson(course, tmp_path):
     assert [path.name for path in targets if path.exists()] == sorted(
         path.name for path in course.glob("*.ipynb")
     )
-    assert "| 17 | 26 | It's the day" in rows[1]
+    assert "| 17 | 30 | It's the day" in rows[1]
     assert not any("In this lesson" in row for row in rows)
     assert {len(re.findall(r"(?<!\\)\|", row)) for row in rows} == {5}
 
