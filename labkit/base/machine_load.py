@@ -19,6 +19,7 @@ MAX_DELAY = 0.05  # seconds by which a sleeping thread may wake up late
 MAX_STRAINED_SECONDS = 0.5
 MAX_STRAINED_SHARE = 0.25
 MIN_WATCHED_SECONDS = 1.0
+MIN_PAUSE = 5.0  # seconds without a sample, for which this process must have been suspended
 MIN_OWN_SHARE = (
     1 / 3
 )  # of the processor time in use, if an experiment and its broker cause the strain themselves
@@ -33,6 +34,7 @@ class MachineSample:
     idle: float = 0.0
     writing: float = 0.0
     own: float = 0.0
+    wall_clock: float = 0.0
 
     @classmethod
     def take(cls) -> MachineSample:
@@ -46,7 +48,7 @@ class MachineSample:
             processors = sum(times)
             idle = times.idle
             writing = getattr(psutil.disk_io_counters(), "write_time", 0) / 1000
-        return cls(time.monotonic(), processors, idle, writing, time.process_time())
+        return cls(time.monotonic(), processors, idle, writing, time.process_time(), time.time())
 
     def is_strained_since(self, earlier: MachineSample) -> bool:
         """Return True if the processors or the disk had no capacity to spare, or if this sample came late."""
@@ -63,6 +65,7 @@ class LoadWatch:
 
     def __init__(self) -> None:
         self.seconds = 0.0
+        self.paused_seconds = 0.0
         self._strained_seconds = 0.0
         self._foreign_seconds = 0.0  # those of the strained seconds that other programs are to blame for
         self._stopped = threading.Event()
@@ -89,11 +92,18 @@ class LoadWatch:
         """Count the time between two consecutive samples."""
         seconds = later.clock - earlier.clock
         self.seconds += seconds
+        self._add_pause(earlier, later)
         if later.is_strained_since(earlier):
             self._strained_seconds += seconds
             used = (later.processors - later.idle) - (earlier.processors - earlier.idle)
             if later.own - earlier.own < MIN_OWN_SHARE * used:
                 self._foreign_seconds += seconds
+
+    def _add_pause(self, earlier: MachineSample, later: MachineSample) -> None:
+        # On some systems, only the wall clock advances while the computer is asleep.
+        gap = max(later.clock - earlier.clock, later.wall_clock - earlier.wall_clock)
+        if gap >= MIN_PAUSE:
+            self.paused_seconds += gap
 
     @property
     def busy(self) -> bool:
@@ -111,6 +121,7 @@ class LoadWatch:
             later = MachineSample.take()
             self.add(earlier, later)
             earlier = later
+        self._add_pause(earlier, MachineSample.take())
 
 
 def was_busy(watches: Collection[LoadWatch]) -> bool:

@@ -14,7 +14,8 @@ from pathlib import Path
 
 from labkit.base.log import ignoring, logger
 from labkit.base.machine_load import LoadWatch
-from labkit.lesson.cards import paragraph
+from labkit.base.notebook import show
+from labkit.lesson.cards import card, html_lines, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.lesson_file import Cell, LessonFile
 from labkit.lesson.program_file import digest
@@ -22,6 +23,7 @@ from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 
 EDITED = "changed the experiment"
+PAUSED = "The lab was paused during this experiment"
 NO_SUMMARY = "The lab can't summarize this version of the experiment. Its output above shows what happened."
 
 
@@ -125,6 +127,19 @@ def _raised_in_answers(error: Exception) -> bool:
 
 def explain_runs() -> None:
     """Show what happened in the running cell's experiment, unless the cell has done that already."""
-    if not current.reported:
+    if not (report_pause() or current.reported):
         show_changed(current.changes, explanations(current.runs) or [paragraph(NO_SUMMARY)])
     current.reported = True
+
+
+def report_pause() -> bool:
+    """Return True if the lab was suspended during the running cell's experiment, and say so in place of an outcome."""
+    seconds = sum(watch.paused_seconds for watch in current.loads)
+    if seconds and not current.reported:
+        advice = (
+            f"The pause lasted about {seconds:,.0f} seconds, so the results aren't reliable."
+            " Run this section again from the top."
+        )
+        show(f"{PAUSED}. {advice}", card("hint", PAUSED, html_lines(advice)))
+        current.reported = True
+    return seconds > 0

@@ -82,6 +82,8 @@ def claims(lab: Lab, statements: Mapping[str, Truth | Timed]) -> None:
         raise UsageError(
             "There are no statements to check.", do='Pass at least one: {"nothing is lost": lost == []}.'
         )
+    if changes.report_pause():
+        return
     outcome = changes.current
     if outcome.adapted:  # the statements are about the lab's version of the experiment, not the teacher's
         changes.explain_runs()

@@ -55,7 +55,8 @@ class Prediction:
     ) -> None:
         """Show the outcome next to the prediction, and lock the prediction.
 
-        If the learner has changed the experiment, the card explains their run and gives no verdict.
+        If the learner has changed the experiment, the card explains their run and gives no verdict. If the lab was
+        paused, as on a sleeping laptop, the card only asks for another run, and the prediction stays open.
 
         Args:
             outcome: What happened, in the same form as an answer: an option, a number or, for a grid, a dictionary
@@ -68,6 +69,8 @@ class Prediction:
                 outcome out, because the rest of the card already states it.
             explanation: What happened in a changed experiment and why, if it has no run that can be explained.
         """
+        if changes.report_pause():
+            return
         _open.pop(self.question, None)
         for entry in self._entries:
             entry.disabled = True

@@ -16,7 +16,7 @@ from support.waiting import until
 from labkit.base import machine_load
 from labkit.base.machine_load import INTERVAL, TOO_BUSY, LoadWatch, MachineSample
 from labkit.exercises import Mark, lesson_05
-from labkit.lesson import ClaimError, changes, claims
+from labkit.lesson import ClaimError, Prediction, changes, claims
 from labkit.lesson.cell_history import CellHistory
 from labkit.lesson.claims import Timed
 
@@ -129,3 +129,18 @@ def test_an_experiment_that_strains_the_computer_itself_does_not_blame_other_pro
             MachineSample(0.0), MachineSample(INTERVAL, processors=2 * INTERVAL, idle=idle, own=own_seconds)
         )
     assert watch.busy_with_other_programs is expected
+
+
+@pytest.mark.parametrize("edits", [[], [changes.EDITED]])
+@pytest.mark.parametrize("monotonic_seconds", [INTERVAL, 150])
+def test_a_paused_experiment_gets_no_verdict_and_no_cause(monotonic_seconds, edits, monkeypatch, capsys):
+    watch = watch_of([CALM, STRAINS["late"]])
+    assert watch.paused_seconds == 0
+    watch.add(MachineSample(0), MachineSample(monotonic_seconds, wall_clock=150))
+    monkeypatch.setattr(changes, "current", changes.CellOutcome(edits, loads=[watch]))
+    prediction = Prediction("How long?", ["5 seconds"])
+    prediction.answer = "5 seconds"
+    prediction.reveal("155.1 seconds", "Because of prefetch.")
+    claims(LAB, {"nothing was redelivered": False})
+    (line,) = capsys.readouterr().out.splitlines()
+    assert line.startswith(changes.PAUSED) and "150" in line
