@@ -9,6 +9,7 @@ from typing import Any
 
 from labkit.base import checks
 from labkit.base.log import ignoring
+from labkit.base.machine_load import MIN_PAUSE
 from labkit.base.progress import waiting
 from labkit.base.waiting import POLL_INTERVAL
 from labkit.base.words import plural
@@ -18,6 +19,7 @@ from labkit.lab.fault_schedule import faults_that_hit
 from labkit.lab.lab_session import LabSession
 from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
 from labkit.lab.stalls import Stall, describe_holders, describe_loop
+from labkit.ledger.lab_actions import Action
 from labkit.loads import Loads
 from labkit.programs.suspicions import show_warning
 from labkit.results.run import Run
@@ -26,6 +28,7 @@ IDLE_TIME = 0.5  # seconds without any change after which nothing more will happ
 # Seconds without a finished task, on top of the time that a task is meant to take
 STALL_WARNING = 10.0
 STALL_TIMEOUT = 60.0
+ENDLESS_REQUEUES = 25  # of one task, which is more than a quorum queue allows by default
 
 
 def finish(
@@ -42,11 +45,14 @@ def finish(
         checks.seconds("timeout", timeout)
     with session.reuse_connections():
         stall = Stall(experiment.ledger, _slowest_pace(experiment, seconds_per_dot))
-        _wait(session, experiment, timeout, stall, name or "Processing tasks", progress=progress)
+        notes = _wait(session, experiment, timeout, stall, name or "Processing tasks", progress=progress)
         experiment.programs.record_ending()
+        notes += experiment.programs.notes()
         # From here on the run is complete, so a cancellation only cuts the wait for the broker's metrics short.
         experiment.raise_if_ended()
         about = _circumstances(session, experiment, seconds_per_dot)
+        if notes:
+            about["program_notes"] = notes
         run = Run(name or session.lesson, experiment.ledger, Loads(), about)
         if experiment.sampler is not None:
             # Before the workers' channels, and their metrics, are gone.
@@ -57,8 +63,7 @@ def finish(
             if not seen <= {*experiment.ledger.workers}:
                 experiment.missing.others = True
         experiment.stop()
-        experiment.missing.record()
-        experiment.depths.record()
+        experiment.record_leftovers()
     if experiment.faults:
         run.about["faults"] = faults_that_hit(list(experiment.faults), run)
     return run
@@ -109,16 +114,18 @@ def _wait(
     label: str,
     *,
     progress: bool,
-) -> None:
+) -> list[str]:
     """Return when every task is finished, or when neither workers nor other consumers do anything any more.
 
     ``progress`` shows the ``label`` and how many are done. WaitTimeoutError after ``timeout`` seconds, or
-    without one, once the ``stall`` has lasted too long.
+    without one, once the ``stall`` has lasted too long. A learner's stalled run is ended instead, and the
+    result then has a sentence that says so.
     """
     deadline = math.inf if timeout is None else time.monotonic() + timeout
     last = None
     since = 0.0
     warned = False
+    last_check = time.monotonic()
     ledger, missing = experiment.ledger, experiment.missing
     with waiting(label, shown=progress) as show:
         while True:
@@ -137,12 +144,12 @@ def _wait(
             )
             working = _any_work(session, experiment, left)
             # After the count: a program reports its mistake before it exits.
-            experiment.programs.probes.raise_if_broken(grace=0)
+            experiment.programs.probes.warn_about_mistakes(grace=0)
             if not working and left == 0:
                 # A producer may have published a task and ended since the count.
                 latest = ledger.counts()
                 if latest.waiting + latest.in_flight == 0:
-                    return
+                    return []
                 continue
             ready = 0 if working else missing.ready_messages()
             state, now = (working, len(ledger), ready), time.monotonic()
@@ -150,9 +157,17 @@ def _wait(
                 last, since = state, now
             elif check_began - since >= IDLE_TIME and not _consumer_expected(session, experiment):
                 if missing.settled(counts.waiting - ready):
-                    return
+                    return []
                 time.sleep(METRICS_POLL_INTERVAL)
             stall.update((done, sum(producer.published for producer in experiment.producers)))
+            if time.monotonic() - last_check >= MIN_PAUSE:
+                stall.excuse_pause()
+            last_check = time.monotonic()
+            if _has_played_out(experiment, stall, timeout):
+                if describe_loop(ledger):
+                    ledger.record_action(Action.END_LOOP)
+                    return []
+                return [f"The lab ended the run after {stall.seconds:.0f} s in which it saw no task finish"]
             remaining = f"{plural(counts.waiting, 'task')} still waiting and {counts.in_flight:,} in flight"
             if timeout is not None and now > deadline:
                 advice = "To wait for as long as tasks keep finishing, leave out the timeout."
@@ -171,6 +186,18 @@ def _wait(
                     what = f"No task has finished for {stall.seconds:.0f} s."
                     show_warning(what, f"{holders}\nThe lab is still waiting. You can interrupt the run.")
             time.sleep(POLL_INTERVAL)
+
+
+def _has_played_out(experiment: Experiment, stall: Stall, timeout: float | None) -> bool:
+    """Return True if a run of a learner's programs has stalled for long enough to end it and explain it."""
+    probes = experiment.programs.probes
+    if not (probes.diagnoses_any and stall.exceeds(STALL_WARNING)):
+        return False
+    if probes.first_error() and not probes.work.is_in_callback():
+        return True
+    if timeout is not None:
+        return False
+    return stall.exceeds(STALL_TIMEOUT) or bool(describe_loop(experiment.ledger, ENDLESS_REQUEUES))
 
 
 def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:

@@ -54,6 +54,7 @@ class Experiment:
         self.producers: list[Producer] = []
         self.faults: list[Fault] = []
         self.programs = Programs(session, taps, self.ledger, self.workers)
+        self.previous_programs: dict[str, Program] = {}  # of the experiment that finished just before
         self.process_queues: dict[Program, str] = {}  # of each worker process, and each program that polls
         self.process_slots: dict[str, int] = {}  # the concurrency of each worker process, by name
         self.sampler: LoadSampler | None = None
@@ -307,9 +308,9 @@ class Experiment:
             return retry_queues.replay(channel, self.ledger, parked, to)
 
     def wait_until(self, condition: Callable[[], object], description: str, timeout: float) -> None:
-        """Wait until the condition is true, but fail early if a program turns out to have a bug."""
+        """Wait until the condition is true, but fail early if a program's bug has left the experiment stuck."""
         self._session.wait_until(
-            condition, description, timeout, self.state, self.programs.probes.raise_if_broken
+            condition, description, timeout, self.state, self.programs.probes.raise_if_stuck
         )
 
     def state(self) -> str:
@@ -330,6 +331,16 @@ class Experiment:
         return "\n".join([state, *describe_holders(self.ledger, self.programs, self.workers)])
 
     # --- the end ----------------------------------------------------------------------------
+
+    def record_leftovers(self) -> None:
+        """Record where the unfinished tasks are, once the workers are gone."""
+        task_queues = set(self.ledger.routing.queue_of.values())
+        for queue in self.programs.probes.work.results:
+            self.depths.allow_other_messages(queue)
+            if queue in self.queues and queue not in task_queues:
+                self.queues.remove(queue)
+        self.missing.record()
+        self.depths.record()
 
     def raise_if_ended(self) -> None:
         """Raise CancelledError if another thread has abandoned this experiment, or cancelled what the lab does."""

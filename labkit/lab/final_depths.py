@@ -23,6 +23,10 @@ class FinalDepths:
         """Count the messages that a queue has before the experiment uses it. A ``fresh`` queue has none."""
         self._earlier[queue] = 0 if fresh else self._depth(queue)
 
+    def allow_other_messages(self, queue: str) -> None:
+        """Take note that a queue has received messages that aren't tasks."""
+        self._earlier[queue] = None
+
     def record(self) -> None:
         """Record the depths in the ledger, or a gap if the broker does not report them. The workers must be gone."""
         # Programs behind a tap may use queues that the experiment does not know.

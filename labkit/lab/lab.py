@@ -699,8 +699,8 @@ class Lab:
             consumers: The queue that the program consumes from. If you pass this, the call returns once RabbitMQ
                 reports every copy as a consumer, and the lab collects their metrics. Otherwise, it returns after a
                 second.
-            diagnose: Whether to watch a ``.py`` file that uses pika for bugs such as a forgotten ack, an exception in
-                the callback or a wrong queue name. By default, this applies to ``worker.py``, ``producer.py`` and
+            diagnose: Whether to warn about mistakes in a ``.py`` file that uses pika, such as a missing ack, and to
+                stop waiting for it once it's stuck. By default, this applies to ``worker.py``, ``producer.py`` and
                 programs written by ``%%keep``.
             tap: Pass False to connect the program directly to the broker, for example to measure its speed.
             timeout: How long to wait for the copies to subscribe, in seconds.
@@ -710,8 +710,7 @@ class Lab:
             UsageError: The command doesn't exist.
             ProgramError: A copy exited before it subscribed, or failed within a second. The others are stopped.
             WaitTimeoutError: The copies didn't subscribe in time. All of them are stopped.
-            BrokenProgramError: ``diagnose`` found a bug, which ends the experiment. ``wait`` and ``finish`` can raise
-                this error too.
+            BrokenProgramError: ``diagnose`` found a bug that keeps the program from subscribing.
         """
         with waiting("Starting the program", shown=self.progress):
             return self._experiment.add_programs(
@@ -989,7 +988,8 @@ class Lab:
         Args:
             name: The name of the run, for tables and charts. The default is the name of the lab.
             timeout: How long to wait in total, in seconds. By default, the lab waits for as long as tasks keep
-                finishing, and gives up once none has for a minute longer than a task should take.
+                finishing, and gives up once none has for a minute longer than a task should take. With a program
+                that it diagnoses (see ``program``), it then returns the run so far instead of raising an error.
 
         Raises:
             WaitTimeoutError: The tasks didn't finish in time. The message names the workers that hold them, and the
@@ -1011,6 +1011,7 @@ class Lab:
             # Also if an ``at_end`` callback raised: a stopped experiment cannot be continued.
             if experiment.stopped and not experiment.abandoned:
                 self._experiment = Experiment(self._session, self._taps)
+                self._experiment.previous_programs = dict(experiment.programs.by_name)
         return run
 
     @abandon_if_interrupted
@@ -1025,7 +1026,7 @@ class Lab:
 
         Raises:
             WaitTimeoutError: The condition didn't become true in time.
-            BrokenProgramError: A program has a bug. See ``program``.
+            BrokenProgramError: A program has a bug, and the experiment is stuck. See ``program``.
         """
         checks.function("The condition", condition)
         with waiting(f"Waiting for {description}", shown=self.progress):
@@ -1081,13 +1082,15 @@ class Lab:
         """The processes and programs in the current experiment by name, including those that have exited.
 
         If the lab has no programs of its own, these are the programs of its lanes. Looking up the name of a
-        built-in worker returns that worker, so ``lab.programs["Ben"].kill()`` works for either kind.
+        built-in worker returns that worker, so ``lab.programs["Ben"].kill()`` works for either kind. After ``finish``,
+        ``lab.programs["Ada"].output`` keeps working until you start another program or worker.
         """
         programs = self._experiment.programs.by_name
-        if programs or self.lane_name:
+        if programs:
             return programs
-        programs_of_lanes = {name: program for lane in self._lanes for name, program in lane.programs.items()}
-        return ProgramsByName(programs_of_lanes, self.active)
+        lanes = () if self.lane_name else self._lanes
+        programs_of_lanes = {name: program for lane in lanes for name, program in lane.programs.items()}
+        return ProgramsByName(programs_of_lanes, self.active, self._experiment.previous_programs)
 
     @property
     def taps(self) -> list[LabTap]:

@@ -29,6 +29,7 @@ class Stall:
         self._progress: object = None
         self._since = time.monotonic()
         self._planned: float | None = None
+        self._was_excused = False
 
     @property
     def seconds(self) -> float:
@@ -42,6 +43,13 @@ class Stall:
             self._progress = progress
             self._since = time.monotonic()
             self._planned = None
+            self._was_excused = False
+
+    def excuse_pause(self) -> None:
+        """Start over after the lab was suspended. This works once per stall, because a hung broker looks the same."""
+        if not self._was_excused:
+            self._was_excused = True
+            self._since = time.monotonic()
 
     def exceeds(self, limit: float) -> bool:
         """Return True after ``limit`` seconds, plus the longest that a task should take or a producer should pause."""
@@ -54,11 +62,11 @@ class Stall:
         return self.seconds >= limit + self._planned
 
 
-def describe_loop(ledger: Ledger) -> str:
+def describe_loop(ledger: Ledger, min_requeues: int = LOOP_REQUEUES) -> str:
     """Return which unfinished task keeps being requeued, and why that doesn't end; "" if there is none."""
     requeues = Counter(event.task_id or "" for event in ledger.events({Kind.REQUEUED}))
     for task_id, count in requeues.most_common():
-        if count >= LOOP_REQUEUES and ledger.outcome(task_id) in (Outcome.WAITING, Outcome.IN_FLIGHT):
+        if count >= min_requeues and ledger.outcome(task_id) in (Outcome.WAITING, Outcome.IN_FLIGHT):
             return (
                 f"Task {ledger.label(task_id)} has been requeued {count:,} times. A requeued message goes back to a"
                 " worker, which starts on it again (requeue=True is the default for basic_nack and basic_reject)."

@@ -20,7 +20,7 @@ class NoticeKind(Enum):
     LATE_PREFETCH = "late prefetch"  # basic_qos after basic_consume: the count
     PREFETCH_ELSEWHERE = "prefetch elsewhere"  # basic_qos on a channel without a consumer: the count
     POLLS = "polls"  # it calls basic_get instead of subscribing
-    LATE_EXCEPTION = "late exception"  # in a callback that had finished and answered: the exception
+    LATE_EXCEPTION = "late exception"  # in a callback that had finished or answered: the exception
 
 
 class Notice(NamedTuple):

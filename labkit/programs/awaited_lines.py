@@ -13,7 +13,7 @@ from labkit.ledger import Kind, Ledger, Outcome
 from labkit.programs.diagnosis import Diagnosis
 
 _WORKER_LINE = re.compile(r"(?P<verb>started|sent)( (?P<quote>b')?(?P<task>(task|email) \d+)[ .']*)?")
-_PRODUCER_LINE = re.compile(r"published email \d+")
+_PRODUCER_LINE = re.compile(r"published email (?P<count>\d+)")
 _TASK = re.compile(r"(task|email) \d+")
 _WORD = re.compile(r"[A-Za-z]{2,}")
 _FIX = "Make the program's print() call and the text in wait_for() match."
@@ -38,8 +38,15 @@ class AwaitedLine:
         """True if the text is one of the lines with which the course's workers start and finish a task."""
         return bool(_WORKER_LINE.fullmatch(self.text))
 
+    @property
+    def is_about_publishing(self) -> bool:
+        """True if the text is the line with which the course's producer counts its messages."""
+        return bool(_PRODUCER_LINE.fullmatch(self.text))
+
     def is_in_record(self, ledger: Ledger) -> bool:
-        """Return True if the worker has started or finished the task, whichever its line would say."""
+        """Return True if the task has been published, started or finished, whichever the line would say."""
+        if published := _PRODUCER_LINE.fullmatch(self.text):
+            return ledger.counts().published >= int(published["count"])
         line = _WORKER_LINE.fullmatch(self.text)
         if line is None:
             return False
@@ -66,9 +73,9 @@ class AwaitedLine:
         line = _WORKER_LINE.fullmatch(self.text)
         if line and line["task"] and (reason := self._why_unavailable(line["task"], ledger)):
             what = f"This experiment waits for {self.name} to print {self.text!r}, but {reason}."
-            return Diagnosis(
-                what, f"Change wait_for() to a task that {self.name} receives, or start {self.name} first."
-            )
+            return Diagnosis(what, "")
+        if is_over and line and all(worker.probed for worker in ledger.worker_records().values()):
+            return Diagnosis(f"{self.name} hasn't printed {self.text!r}, and there are no tasks left.", "")
         if is_over:
             return self._still_waiting("There are no tasks left to process.")
         return None
@@ -110,7 +117,7 @@ class AwaitedLine:
             if task.body.startswith(label.encode()):
                 matches.add(task_id)
         if not matches:
-            return f"{label} hasn't been published"
+            return f"the lab hasn't seen a message that starts with {label!r}"
         workers = ledger.worker_records()
         if self.name not in workers or matches & set(ledger.delivered_to(self.name)):
             return ""

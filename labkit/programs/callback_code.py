@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 Function = ast.FunctionDef | ast.Lambda
 
 ANSWERS = ("basic_ack", "basic_nack", "basic_reject")
+_LAST_STEPS = {"basic_ack", "exit", "quit", "SystemExit"}
 # Ways of receiving messages that the probe doesn't see
 _UNSEEN = re.compile(
     r"\.(basic_get|consume)\(|SelectConnection|pika\.adapters\.(?!thread_safe|blocking|utils)"
@@ -79,6 +80,12 @@ class CallbackCode:
             (function, line) for line in lines for function in self._functions if _covers(function, line)
         ]
         return any(call.lineno < line for function, line in places for call in _calls(function))
+
+    def is_done_at(self, line: int) -> bool:
+        """Return True if a callback has done something before this line, and from there on only acks or exits."""
+        calls = [call for function in self._functions if _covers(function, line) for call in _calls(function)]
+        remaining = {_name(call.func) for call in calls if (call.end_lineno or call.lineno) >= line}
+        return remaining <= _LAST_STEPS and self.work_precedes([line])
 
     def _resolve(self, callback: ast.expr | None) -> list[Function]:
         if isinstance(callback, ast.Lambda):

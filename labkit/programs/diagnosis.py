@@ -23,10 +23,6 @@ from labkit.programs.probe_reports import ProbeReports, Report
 from labkit.programs.tracebacks import Traceback, last_traceback
 
 SYNTAX_ERRORS = ("SyntaxError", "IndentationError", "TabError")
-KEEP_RUNNING = (
-    "pika delivers messages on a background thread, and that thread stops when the program reaches its last line."
-    ' Keep the program running, for example by adding input("Press Enter to stop.") at the end.'
-)
 _MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")
 _MISMATCH = re.compile(r"inequivalent arg '(?P<setting>.*?)' for queue '(?P<queue>.*?)' in vhost")
 # RabbitMQ closes a connection with these after it has accepted the login
@@ -34,6 +30,7 @@ _REFUSED_COMMAND = re.compile(
     r"NOT_IMPLEMENTED|COMMAND_INVALID|INTERNAL_ERROR|CHANNEL_ERROR|reuse consumer tag"
 )
 _RECEIVES = re.compile(r"consume\b|basic_get")
+_DISPATCHES = re.compile(r"start_consuming|process_data_events|(?<!time)\.sleep\b|\.consume\(")
 _CONNECTION_ERRORS = re.compile(r"Connection|Connector|Probable|Authentication|Incompatible|gaierror")
 _CONNECTION_WORDS = re.compile(
     r"ECONNREFUSED|ACCESS.REFUSED|NOT.ALLOWED|connection refused|ConnectException|AMQPConnectionError"
@@ -43,7 +40,7 @@ _CONNECTION_WORDS = re.compile(
 
 
 class Diagnosis(NamedTuple):
-    """What is wrong with a program, and the evidence or the fix. Only a ``fatal`` mistake ends the experiment."""
+    """What is wrong with a program, and the evidence or the fix. Only a ``fatal`` finding ends a wait."""
 
     what: str
     do: str
@@ -133,14 +130,21 @@ class ProbedScript:
                 f"Pass the message's delivery tag: channel.{report['call']}(method.delivery_tag)."
                 f"{self._quote(report)}",
             )
-        if "early exit" in reports:
-            return Diagnosis(f"{self.name} exited right after subscribing to the queue.", KEEP_RUNNING)
+        if report := reports.get("answer after auto-ack"):
+            return Diagnosis(
+                f"{self.name} subscribed with auto_ack=True, but also called {report['call']}.",
+                f"Each delivery can only be answered once. Remove either auto_ack=True or {report['call']}.",
+            )
+        if report := reports.get("second answer"):
+            return Diagnosis(
+                f"{self.name} called {report['second']} for a message that it had already answered.",
+                "Each delivery can only be answered once.",
+            )
         if (report := reports.get("unanswered")) and not self._may_answer_later(report["function"]):
             return Diagnosis(
-                f"{self.name} forgot to acknowledge a message: {report['function']}() returned without"
-                " calling basic_ack.",
-                "RabbitMQ is still waiting for the ack, and will deliver the message again when the worker exits."
-                f" Make sure that {report['function']}() ends with channel.basic_ack(method.delivery_tag).",
+                f"{self.name} returned from {report['function']}() without acknowledging a message.",
+                "RabbitMQ keeps a message until the worker calls channel.basic_ack(method.delivery_tag), and"
+                " requeues it if the worker disconnects first.",
             )
         if report := reports.get("subscribed"):
             return self._wrong_subscription(report)
@@ -173,17 +177,16 @@ class ProbedScript:
 
     def _exception(self, report: Report) -> Diagnosis:
         traceback = last_traceback(report["traceback"]) or Traceback("an exception", report["traceback"])
-        consequence = ", so the message was never acknowledged" if report["held"] else ""
+        consequence = " before acknowledging the message" if report["held"] else ""
         what = f"{self.name} raised {traceback.short_name} in {report['function']}(){consequence}."
         return Diagnosis(what, with_advice(traceback))
 
     def _wrong_subscription(self, report: Report) -> Diagnosis | None:
-        subscribes_once = self._source.count("basic_consume(") == 1 and not self._subscribes_in_for_loop()
-        if subscribes_once and self._queue not in (None, report["queue"]):
+        if self._queue not in (None, report["queue"]) and self._subscribes_once():
             return Diagnosis(
                 f"{self.name} consumes from the queue {report['queue']!r}, but this experiment uses"
                 f" {self._queue!r}.",
-                f"Use {self._queue!r} in both queue_declare and basic_consume.{self._quote(report)}",
+                f"It subscribed here:{self._quote(report)}",
             )
         coroutines = (node.name for node in ast.walk(self._tree) if isinstance(node, ast.AsyncFunctionDef))
         if report["function"] in coroutines:
@@ -191,21 +194,22 @@ class ProbedScript:
                 f"{self.name} defines {report['function']}() with async def, but pika never awaits a callback.",
                 "None of the function's code runs. Remove the word async, or use an asyncio client such as aio-pika.",
             )
-        callback = self._function(report["function"])
-        if not report["auto_ack"] or callback is None:
-            return None
-        # An ack under an ``if`` may be meant for the other ack mode.
-        if any(isinstance(line, ast.Expr) and _is_answer_call(line.value) for line in callback.body):
+        if report["blocking"] and self._is_self_contained and not _DISPATCHES.search(self._code_text):
             return Diagnosis(
-                f"{self.name} subscribes with auto_ack=True, but {callback.name}() also acknowledges each message.",
-                "RabbitMQ closes the channel when a message is acknowledged twice (406, unknown delivery tag)."
-                f" Remove either auto_ack=True or the call to basic_ack.{self._quote(report)}",
+                f"{self.name} uses a BlockingConnection, but never calls channel.start_consuming().",
+                "A BlockingConnection has no background thread, so it needs that call to run your callback.",
             )
         return None
 
-    def _subscribes_in_for_loop(self) -> bool:
-        loops = (node for node in ast.walk(self._tree) if isinstance(node, ast.For | ast.ListComp))
-        return any("basic_consume(" in ast.unparse(loop) for loop in loops)
+    def _subscribes_once(self) -> bool:
+        """Return True unless the script has several subscriptions, or one in code that it may run for each queue."""
+        blocks = (
+            node
+            for node in ast.walk(self._tree)
+            if isinstance(node, ast.For | ast.ListComp | ast.FunctionDef)
+        )
+        varies = any(re.search(r"basic_consume\((?!(queue=)?')", ast.unparse(block)) for block in blocks)
+        return self._code_text.count("basic_consume(") == 1 and not varies
 
     def _may_answer_later(self, function: str) -> bool:
         """Return True if a message can still be acknowledged after its callback has returned.
@@ -267,10 +271,6 @@ def _is_answer(node: ast.AST) -> bool:
     return isinstance(node, ast.Attribute) and node.attr in ANSWERS
 
 
-def _is_answer_call(node: ast.AST) -> bool:
-    return isinstance(node, ast.Call) and _is_answer(node.func)
-
-
 def _answers_own_message(call: ast.Call) -> bool:
     """Return True for a call like ``basic_ack(method.delivery_tag)``, without ``multiple``."""
     code = ast.unparse(call)
@@ -296,7 +296,7 @@ def _missing_queue(name: str, missing: str, expected: str | None, evidence: str)
     if expected in (None, missing):
         fix = "Declare it first with queue_declare."
     else:
-        fix = f"Check the spelling: this experiment uses the queue {expected!r}."
+        fix = f"This experiment uses the queue {expected!r}."
     return Diagnosis(f"{name} uses the queue {missing!r}, which doesn't exist.", fix + evidence)
 
 

@@ -54,7 +54,7 @@ class ProbeReports:
     def _add(self, report: Report) -> None:
         kind = report["kind"]
         self.first.setdefault(kind, report)
-        if kind in ("started", "answered", "ended"):
+        if kind in ("started", "answered", "ended", "left"):
             self.work.append(report)
         elif kind == "subscribing":
             self.consumers.add(report["consumer"])

@@ -50,7 +50,7 @@ class Program:
         # Called with the program and "frozen" or "running" when the lab freezes or thaws it.
         self.on_freeze: Callable[[Program, str], object] = lambda program, state: None
         # Called with the program and the text that ``wait_for`` waits for. It raises an error if that will never come,
-        # and returns True if the program has done what the text stands for without printing it.
+        # and returns True if the program should no longer be waited for.
         self.on_wait: Callable[[Program, str], object] = lambda program, text: None
         self.signaled = False  # True once this object has sent the program a signal
         self.pid = 0
@@ -174,11 +174,12 @@ class Program:
         """Wait up to ``timeout`` seconds for the program to print ``text`` and the rest of that line.
 
         If a worker doesn't print the lessons' "started" and "sent" lines, its callback's start and end count instead.
+        If a diagnosed program (see ``Lab.program``) won't get to one of the lessons' lines, this warns and returns.
 
         Raises:
             ProgramError: The program exited without printing it.
             WaitTimeoutError: The program didn't print it in time.
-            BrokenProgramError: The lab has found out that the program is never going to print it.
+            BrokenProgramError: A program has a bug, and the experiment is stuck.
         """
 
         def printed() -> bool:

@@ -38,7 +38,7 @@ from labkit.programs.diagnosis import diagnose_output, failed_to_connect
 from labkit.programs.program import Program
 from labkit.programs.program_actions import ProgramActions
 from labkit.programs.program_lookup import console_python
-from labkit.programs.program_probes import GRACE_TIME, ProgramProbes, is_learners_program
+from labkit.programs.program_probes import ProgramProbes, is_learners_program
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.programs.surroundings import BrokerSession, Taps
 from labkit.programs.suspicions import Suspicions
@@ -245,12 +245,12 @@ class Programs:
         return started
 
     def _raise_if_failing(self, started: list[Program], environment: Mapping[str, str]) -> None:
-        """Raise ProgramError if one exits early with an error. A producer may end early without one."""
+        """Raise ProgramError if one fails before it gets to work. A producer may end early without an error."""
 
         def all_ended() -> bool:
             statuses = [one.exit_code for one in started]
             for one, status in zip(started, statuses, strict=True):
-                if status:
+                if status and not self.probes.has_begun(one):
                     raise self._early_exit(one, environment, None)
             return None not in statuses
 
@@ -279,13 +279,8 @@ class Programs:
                 return True
             before = min(before, consumers)  # one that was killed just now was still counted
             self._session.raise_if_cancelled()
-            for one in started:
-                if one.exit_code is not None:
-                    raise self._early_exit(one, environment, queue)
-            self.probes.raise_if_broken()
-            # One that has canceled its consumer or closed its connection since then won't ever be counted.
-            have_left = all(self.probes.has_subscribed(copy, queue) for copy in started)
-            return suspicions.has_lasted(queue, have_left, EARLY_EXIT_TIME)
+            have_subscribed = [self._is_past_subscribing(copy, environment, queue) for copy in started]
+            return suspicions.has_lasted(queue, all(have_subscribed), EARLY_EXIT_TIME)
 
         with self._session.reuse_connections():
             in_time = becomes_true(all_consume, timeout, poll=POLL_INTERVAL)
@@ -300,6 +295,24 @@ class Programs:
                 do=f"{hint}{output}",
                 limit=timeout,
             )
+
+    def _is_past_subscribing(self, started: Program, environment: Mapping[str, str], queue: str) -> bool:
+        """Return True if a program has subscribed, even if it has left since or chose the wrong queue.
+
+        Raises:
+            ProgramError: The program is never going to subscribe.
+        """
+        has_exited = started.exit_code is not None
+        error = self.probes.error(started)
+        if self.probes.has_subscribed(started, queue):
+            return True
+        if self.probes.has_begun(started):
+            return has_exited or error is not None
+        if has_exited:
+            raise self._early_exit(started, environment, queue)
+        if error is not None:
+            raise error
+        return False
 
     def _seen_subscribing(self, started: Program, queue: str) -> bool:
         clients = (client for tap in self._taps for client in tap.open)
@@ -344,7 +357,9 @@ class Programs:
             what = diagnosis.what
             do = diagnosis.do
         else:
-            when = "immediately" if queue is None else f"before it subscribed to the queue {queue!r}"
+            when = (
+                "immediately" if queue is None else f"before the lab saw it subscribe to the queue {queue!r}"
+            )
             what = f"{name} exited {when}, with exit status {status}."
             do = f"Its last output was:\n{exited.last_lines()}"
         if failed_to_connect(exited.output):
@@ -362,10 +377,8 @@ class Programs:
         return not all(any(tap.consuming(program) for tap in self._taps) for program in running)
 
     def _stop_if_broken(self, program: Program, text: str) -> bool:
-        """Kill all programs and raise BrokenProgramError if one has a mistake, or ``program`` won't print ``text``."""
+        """Return True if the wait for ``text`` is over. Kill all programs before raising BrokenProgramError."""
         try:
-            # A program that has exited can't print the text during a grace period.
-            self.probes.raise_if_broken(GRACE_TIME if program.exit_code is None else 0)
             return self.probes.check_awaited_line(program, text, publishing=self._may_publish())
         except BrokenProgramError:
             self._ledger.record_cleanup()
@@ -386,6 +399,12 @@ class Programs:
             if len(bodies) == 1 and 0 < len(bodies.pop() or b"") < MOST_KEPT:
                 self._ledger.record_notice(NoticeKind.SAME_BODY, "")
 
+    def notes(self) -> list[str]:
+        """Return sentences about the programs for the run's explanation. Call this once, when the run is over."""
+        exited = [program for program in self.launched if program.exit_code == 0]
+        self._await_disconnection(exited)
+        return self.probes.notes()
+
     def state(self) -> str:
         """Return a sentence that says what each program does; "" if there is none."""
         states = ", ".join(
@@ -398,12 +417,15 @@ class Programs:
         end(list(self.by_name.values()), timeout)
         self.probes.close()
         # A tap carries its open connections, and the tasks that they hold, into the next experiment.
-        becomes_true(self._all_disconnected, DISCONNECT_TIMEOUT, poll=DISCONNECT_POLL_INTERVAL)
+        self._await_disconnection(self.launched)
         for relay in self._relays:
             relay.close()
 
-    def _all_disconnected(self) -> bool:
-        return not any(tap.connections_of(program) for tap in self._taps for program in self.launched)
+    def _await_disconnection(self, programs: Sequence[Program]) -> None:
+        def are_disconnected() -> bool:
+            return not any(tap.connections_of(program) for tap in self._taps for program in programs)
+
+        becomes_true(are_disconnected, DISCONNECT_TIMEOUT, poll=DISCONNECT_POLL_INTERVAL)
 
 
 def works_one_by_one(command: Sequence[str]) -> bool:

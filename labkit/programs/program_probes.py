@@ -1,32 +1,30 @@
-"""Keep track of the probes in an experiment's programs, and raise an error once one of them has found a mistake."""
+"""Keep track of the probes in an experiment's programs, and warn about the mistakes that they find."""
 
 from __future__ import annotations
 
 import re
 import shutil
 import tempfile
-import time
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from pathlib import Path
 
 from labkit.base.log import ignoring
 from labkit.clients.connection_classes import blocking_advice
 from labkit.errors import BrokenProgramError, LabError
-from labkit.ledger import Ledger
+from labkit.ledger import Kind, Ledger
 from labkit.ledger.notices import NoticeKind
 from labkit.programs.awaited_lines import AwaitedLine
 from labkit.programs.diagnosis import Diagnosis, ProbedScript
 from labkit.programs.program import Program
 from labkit.programs.program_lookup import kept_names
+from labkit.programs.program_notes import program_notes
 from labkit.programs.rejections import diagnose_rejections
 from labkit.programs.suspicions import Suspicions
-from labkit.programs.tracebacks import MAX_LINE_LENGTH, without_pika_log
+from labkit.programs.tracebacks import MAX_LINE_LENGTH, last_traceback, without_pika_log
 from labkit.programs.work_recorder import WorkRecorder
 
 LEARNERS_PROGRAMS = ("worker.py", "producer.py")
-GRACE_TIME = (
-    1.0  # seconds that a wait continues after a mistake: the caller may be waiting for that very mistake
-)
+REJECTION_DELAY = 1.0  # seconds for which the workers must have rejected everything before the lab says so
 OUTPUT_LINES = 5
 OUTPUT_DELAY = 2.0  # seconds for which a line must look hopeless before the lab says so
 
@@ -44,9 +42,11 @@ def with_output(program: Program, diagnosis: Diagnosis) -> Diagnosis:
     lines = without_pika_log(program.output.strip())[-OUTPUT_LINES:]
     output = "\n".join(line[:MAX_LINE_LENGTH] for line in lines)
     evidence = f"{_name(program)}'s last output was:\n{output}"
-    if not output:
+    if program.exit_code and (traceback := last_traceback(program.output)):
+        evidence = traceback.text
+    elif not output:
         evidence = f"{_name(program)} hasn't printed anything."
-    return diagnosis._replace(do=f"{diagnosis.do}\n\n{evidence}")
+    return diagnosis._replace(do=f"{diagnosis.do}\n\n{evidence}".lstrip())
 
 
 def _name(program: Program) -> str:
@@ -73,8 +73,8 @@ class ProgramProbes:
         self._count = 0
         self.work = WorkRecorder(ledger)
         self._scripts: dict[Program, ProbedScript] = {}
-        self._diagnosed: dict[Program, ProbedScript] = {}  # those whose mistakes end the experiment
-        self._first_noticed: dict[Program, float] = {}  # monotonic
+        self._diagnosed: dict[Program, ProbedScript] = {}  # those whose mistakes are pointed out
+        self._progress: object = None
 
     def start(
         self,
@@ -120,6 +120,23 @@ class ProgramProbes:
         script.reports.read()
         return bool(script.reports.first.get("subscribed", {}).get("queue") == queue)
 
+    def has_begun(self, program: Program) -> bool:
+        """Return True if a diagnosed program has subscribed or published, so that its run is worth finishing."""
+        script = self._diagnosed.get(program)
+        if script is None:
+            return False
+        script.reports.read()
+        return not script.reports.first.keys().isdisjoint(("subscribed", "called", "published"))
+
+    def notes(self) -> list[str]:
+        """Return what an explanation of the run should say about the programs, in addition to the notices."""
+        reports = {}
+        for program, script in self._scripts.copy().items():
+            reports[_name(program)] = script.reports.first.copy()
+            if program.signaled or program.exit_code:
+                reports[_name(program)].pop("exiting", None)
+        return list(program_notes(reports, self.work, self._ledger))
+
     def polls(self, program: Program) -> bool:
         """Return True if a program is known to fetch its messages instead of subscribing."""
         return program in self._scripts and self._scripts[program].polls
@@ -156,32 +173,67 @@ class ProgramProbes:
             return None
         return broken(program, diagnosis)
 
-    def raise_if_broken(self, grace: float = GRACE_TIME) -> None:
-        """Raise BrokenProgramError for the first program with a mistake that was noticed ``grace`` seconds ago."""
-        now = time.monotonic()
+    @property
+    def diagnoses_any(self) -> bool:
+        """True if the experiment has a program whose mistakes are pointed out."""
+        return bool(self._diagnosed)
+
+    def first_error(self) -> BrokenProgramError | None:
+        """Return the error for the first program with a mistake, or None if there is none."""
+        return next(filter(None, map(self.error, list(self._diagnosed))), None)
+
+    def warn_about_mistakes(self, grace: float = REJECTION_DELAY) -> None:
+        """Show each mistake once, however many copies of a program make it, and let the experiment go on."""
         for program in list(self._diagnosed):
-            if (error := self.error(program)) and now - self._first_noticed.setdefault(program, now) >= grace:
-                raise error
+            if (error := self.error(program)) and self.has_begun(program):
+                self._suspicions.warn(error.what, Diagnosis(error.what, error.do))
         self._check_rejections(grace)
         self._check_caught_errors()
 
-    def check_awaited_line(self, program: Program, text: str, *, publishing: bool) -> bool:
-        """Raise BrokenProgramError if the program is never going to print ``text``, and warn if that is likely.
+    def raise_if_stuck(self) -> None:
+        """Raise BrokenProgramError if a program has a mistake, and the experiment has stopped making progress."""
+        self.warn_about_mistakes()
+        if (error := self.first_error()) and self._is_stuck():
+            raise error
 
-        ``publishing`` says whether more tasks may still be published. Returns True if the program words its output
-        differently, and the record shows that it has taken the step that the text stands for.
+    def _is_stuck(self) -> bool:
+        """Return True if no task has been started for the first time, or worked on, for ``OUTPUT_DELAY`` seconds."""
+        counts = self._ledger.counts()
+        started = {event.task_id for event in self._ledger.events({Kind.STARTED})}
+        progress = (counts.done, len(started))
+        is_idle = progress == self._progress and not (
+            self.work.is_in_callback() or self._ledger.pending_ids()
+        )
+        self._progress = progress
+        return self._suspicions.has_lasted("stuck", is_idle, OUTPUT_DELAY)
+
+    def check_awaited_line(self, program: Program, text: str, *, publishing: bool) -> bool:
+        """Return True if the experiment should go on although the program hasn't printed ``text``.
+
+        That's the case if the record shows the step that one of the course's lines stands for, or, after a warning,
+        if that line isn't coming. ``publishing`` says whether more tasks may still be published.
         """
         script = self._diagnosed.get(program)
         if script is None or program.signaled:
             return False
+        has_exited = program.exit_code is not None
         line = AwaitedLine(_name(program), text, program.output, script.strings)
+        if text in line.output:
+            return True
+        self.warn_about_mistakes()
+        if not (line.is_about_work or line.is_about_publishing):
+            self.raise_if_stuck()
+        elif has_exited:
+            return self._give_up(program, Diagnosis(f"{line.name} exited without printing {text!r}.", ""))
+        elif self.error(program) and self._is_stuck():
+            return self._give_up(program, Diagnosis(f"{line.name} hasn't printed {text!r}.", ""))
         is_worker = "subscribed" in script.reports.first
+        has_tasks = self._ledger.counts().published > 0
         diagnosis = None
-        if "called" in script.reports.first or (
-            not is_worker and (line.output or self._ledger.counts().published)
-        ):
+        if "called" in script.reports.first or (not is_worker and (line.output or has_tasks)):
             diagnosis = line.diagnose_wording()
-        if diagnosis is not None and script.shows_work and line.is_about_work:
+        is_recorded = (script.shows_work and line.is_about_work) or (has_tasks and line.is_about_publishing)
+        if diagnosis is not None and is_recorded:
             if line.is_in_record(self._ledger):
                 return True
             diagnosis = None
@@ -191,9 +243,20 @@ class ProgramProbes:
         subject = (program, text)
         if self._suspicions.has_lasted(subject, diagnosis is not None, OUTPUT_DELAY) and diagnosis:
             self._suspicions.forget(subject)
-            if not (is_about_task and self._has_unseen_messages(script)):
-                self._announce(subject, program, diagnosis)
+            if is_about_task and self._has_unseen_messages(script):
+                return False
+            if diagnosis.fatal:
+                return self._give_up(program, diagnosis)
+            self._announce(subject, program, diagnosis)
         return False
+
+    def _give_up(self, program: Program, diagnosis: Diagnosis) -> bool:
+        """Say why the lab has stopped waiting for a program's line, and return True."""
+        closures = [closure for closure in self._ledger.closures() if closure.name == _name(program)]
+        reason = f"Earlier, {closures[-1].sentence}." if closures else ""
+        parts = [reason, "The experiment continues without that line.", diagnosis.do]
+        self._announce(diagnosis.what, program, diagnosis._replace(do=" ".join(filter(None, parts))))
+        return True
 
     def _has_unseen_messages(self, script: ProbedScript) -> bool:
         """Return True if the script's queue may hold messages that were published without the lab's knowledge."""
@@ -207,7 +270,7 @@ class ProgramProbes:
         for script in scripts.values():
             script.reports.read()
         rejecting = [program for program in scripts if scripts[program].reports.rejections]
-        if not rejecting:
+        if not rejecting or self.first_error():
             return
         name = scripts[rejecting[0]].name
         counts = self._ledger.counts()
@@ -221,9 +284,6 @@ class ProgramProbes:
             diagnosis = diagnose_rejections(
                 name, copies, tasks_remain=bool(tasks_remain) and not were_stopped
             )
-        # The experiment may be about to replace the workers that it has stopped.
-        if diagnosis and were_stopped:
-            diagnosis = diagnosis._replace(fatal=False)
         if self._suspicions.has_lasted("rejections", diagnosis is not None, grace) and diagnosis:
             self._announce("rejections", rejecting[0], diagnosis)
 
@@ -236,10 +296,7 @@ class ProgramProbes:
                 self._announce(script.name, program, Diagnosis(what, advice, fatal=False))
 
     def _announce(self, subject: Hashable, program: Program, diagnosis: Diagnosis) -> None:
-        diagnosis = with_output(program, diagnosis)
-        if diagnosis.fatal:
-            raise broken(program, diagnosis)
-        self._suspicions.warn(subject, diagnosis)
+        self._suspicions.warn(subject, with_output(program, diagnosis))
 
     def close(self) -> None:
         """Stop following the programs, and delete their reports."""

@@ -16,17 +16,26 @@ class UnknownNameError(UsageError, KeyError):
 
 
 class ProgramsByName(dict[str, Program]):
-    """An experiment's programs. A lookup also finds its built-in ``workers``, and says which names there are."""
+    """An experiment's programs. A lookup also finds its built-in ``workers``, and says which names there are.
 
-    def __init__(self, programs: Mapping[str, Program], workers: Sequence[Worker]) -> None:
+    Until it has either, a lookup finds the programs of the experiment that has just ``finished``.
+    """
+
+    def __init__(
+        self,
+        programs: Mapping[str, Program],
+        workers: Sequence[Worker],
+        finished: Mapping[str, Program] | None = None,
+    ) -> None:
         super().__init__(programs)
         self._workers = workers
+        self._finished = finished or {}
 
     def __missing__(self, name: str) -> Any:
-        workers = {worker.name: worker for worker in self._workers}
-        if name in workers:
-            return workers[name]
+        others = {worker.name: worker for worker in self._workers} or self._finished
+        if name in others:
+            return others[name]
         advice = "Start it first. When an experiment finishes, the next one begins without any workers."
-        if known := [repr(known) for known in (*self, *workers)]:
+        if known := [repr(known) for known in (*self, *others)]:
             advice = f"It has {some(known)}."
         raise UnknownNameError(f"This experiment has no program or worker named {name!r}.", do=advice)

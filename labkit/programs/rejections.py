@@ -1,4 +1,4 @@
-"""Notice that an experiment's workers reject every task, and tell a bug from a deliberate rejection."""
+"""Notice that an experiment's workers reject every task."""
 
 from __future__ import annotations
 
@@ -19,10 +19,7 @@ STREAK_LENGTH = MAX_REJECTION_REPORTS
 def diagnose_rejections(
     name: str, workers: Sequence[ProbeReports], *, tasks_remain: bool
 ) -> Diagnosis | None:
-    """Return a diagnosis if these copies of the script ``name`` have done nothing but reject tasks.
-
-    It is fatal only if most rejections come from an error that no program raises on purpose.
-    """
+    """Return a diagnosis if these copies of the script ``name`` have done nothing but reject tasks."""
     if any(
         "acknowledged" in worker.first or ("called" in worker.first and not worker.rejections)
         for worker in workers
@@ -41,11 +38,6 @@ def diagnose_rejections(
     caught = next((worker.first[kind]["traceback"] for worker in workers if kind in worker.first), "")
     traceback = last_traceback(caught)
     if traceback is None:
-        return Diagnosis(
-            what, "If you didn't intend that, check when it calls basic_reject or basic_nack.", fatal=False
-        )
-    return Diagnosis(
-        f"{what} Its except clause caught this {traceback.short_name}:",
-        with_advice(traceback),
-        fatal=is_repeated and 2 * bug_count > len(rejections),
-    )
+        return Diagnosis(what, "It called basic_reject or basic_nack each time.", fatal=False)
+    what += f" Its except clause caught this {traceback.short_name}:"
+    return Diagnosis(what, with_advice(traceback), fatal=False)

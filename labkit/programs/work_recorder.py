@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable
 from dataclasses import dataclass
 from operator import itemgetter
@@ -61,6 +61,8 @@ class WorkRecorder:
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
+        self.publishes: Counter[int | None] = Counter()
+        self.results: Counter[str] = Counter()
         self._scripts: dict[Program, ProbedScript] = {}
         self._consumers: dict[tuple[str, str], Program] = {}  # by worker and consumer tag
         self._work: dict[int, _Work] = {}  # by number
@@ -154,12 +156,17 @@ class WorkRecorder:
             return
         work = expected[key][0]
         self._last_report = time.monotonic()
+        if not work.has_result and self._scripts[program].code.is_done_at(report.get("last_line", 0)):
+            # Neither an exit nor an ack that fails undoes the work before it.
+            if report.get("error") and not report["outage"]:
+                self._ledger.record_notice(NoticeKind.LATE_EXCEPTION, work.session.worker, report["error"])
+            report = {**report, "kind": "ended", "error": ""}
         if report["kind"] == "started":
             work.started = report["time"]
             self._record(Kind.STARTED, work, None, report["time"], moment)
         elif report["kind"] == "answered":
             self._record_answer(work, report, moment)
-        else:
+        elif report["kind"] == "ended":
             if not work.has_result and work.undecided is None:
                 self._record_result(work, report, moment)
             elif report["error"] and not report["outage"]:
@@ -236,6 +243,11 @@ class WorkRecorder:
                         self._work.pop(work.number, None)
                         if not work.has_result:
                             self._record(Kind.ABANDONED, work, None, time.perf_counter(), None)
+
+    def is_in_callback(self) -> bool:
+        """Return True if a program is working on a task."""
+        with self._ledger.locked():
+            return any(work.started is not None and not work.has_returned for work in self._work.values())
 
     def is_busy(self) -> bool:
         """Return True if a program is working on a task, has one yet to start, or has an answer on its way."""

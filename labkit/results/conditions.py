@@ -37,6 +37,7 @@ class Conditions:
         planned_crashes: The ``crash_in`` setting of those workers that had one, by name.
         slots: How many tasks each worker could process at the same time, by name. A missing name means 1.
         is_random: True if the tasks were drawn at random, or if the producer chose their queues, which involves chance.
+        program_notes: Sentences about the run's programs, for its explanation.
     """
 
     title: str
@@ -59,6 +60,7 @@ class Conditions:
     planned_crashes: Mapping[str, int]
     slots: Mapping[str, int] = field(default_factory=dict)
     is_random: bool = False
+    program_notes: tuple[str, ...] = ()
 
     @classmethod
     def from_about(cls, about: Mapping[str, Any]) -> Conditions:
@@ -73,6 +75,7 @@ class Conditions:
             focus=_text(about.get("focus")),
             in_turn=_text(about.get("in_turn")),
             notes=tuple(filter(None, map(_text, as_list(about.get("notes"))))),
+            program_notes=tuple(filter(None, map(_text, as_list(about.get("program_notes"))))),
             strategy=_mapping(about.get("strategy")),
             queue_arguments=queue_arguments,
             is_baseline=about.get("baseline") is True,

@@ -370,8 +370,15 @@ class ConnectionRecorder:
             recorder.queues.add_reply_queue(message.reply_to)
         task_ids: list[str] = []
         queues = recorder.task_queues_of(event)
-        for queue in queues:
+        watcher = recorder.watcher
+        if watcher is not None:
+            watcher.publishes[self.pid] += 1
+        for queue in queues.copy():
             if (task_id := self._republished_task(queue, event)) is None:
+                if watcher is not None and self.delivered and recorder.collects_results(queue):
+                    watcher.results[queue] += 1
+                    queues.remove(queue)
+                    continue
                 task_id = recorder.ids.published(queue, message.fingerprint, message.id, message.body)
                 if task_id not in recorder.added:  # a task of the lab's may be published twice
                     recorder.add_task(task_id, message)

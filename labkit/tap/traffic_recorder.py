@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 import re
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from typing import NamedTuple, Protocol
@@ -48,6 +48,9 @@ class HeldDelivery(NamedTuple):
 
 class WorkWatcher(Protocol):
     """Records the work of the consumers that it watches. A ``moment`` is that of the tap's current batch."""
+
+    publishes: Counter[int | None]  # how many messages each process has published, by its ID
+    results: Counter[str]  # how many messages workers have published to each queue that only collects them
 
     def watches(self, worker: str, consumer: str) -> bool:
         """Return True if it sees the work of the consumer with this tag."""
@@ -305,6 +308,15 @@ class TrafficRecorder:
         outcomes = self.ledger.outcomes_of(task_ids)
         self.ids.remove(queue, [task_id for task_id in task_ids if outcomes.get(task_id) in DONE])
         return [task_id for task_id in task_ids if outcomes.get(task_id) is Outcome.WAITING]
+
+    def collects_results(self, queue: str) -> bool:
+        """Return True if the queue exists, has no tasks, and no worker or dead-letter exchange takes its messages."""
+        if queue not in self.topology.queues or self.queues.dead_letters(queue):
+            return False
+        subscriptions = self.ledger.routing.subscriptions.copy().values()
+        if self.has_consumer(queue) or any(queue in subscription.queues for subscription in subscriptions):
+            return False
+        return not self.ids.in_queue(queue)
 
     def has_consumer(self, queue: str) -> bool:
         """Return True if a client behind the tap consumes from the queue."""

@@ -47,11 +47,8 @@ def test_more_workers_help_once_tasks_arrive_faster(learner):
 @pytest.mark.parametrize(
     ("edit", "diagnosis"),
     [
-        (("    channel.basic_ack(method.delivery_tag)\n", ""), "forgot to acknowledge"),
-        (('print("sent", body)', 'print("sent", bdy)'), "NameError: name 'bdy' is not defined"),
         (("properties, body):", "properties, body)"), "has a syntax error"),
         (('basic_consume("tasks"', 'basic_consume("task"'), "the queue 'task', which doesn't exist"),
-        (('("tasks"', '("jobs"'), "consumes from the queue 'jobs', but this experiment uses 'tasks'"),
     ],
 )
 def test_a_broken_worker_is_diagnosed_and_no_outcome_is_shown(learner, edit, diagnosis):
@@ -61,5 +58,14 @@ def test_a_broken_worker_is_diagnosed_and_no_outcome_is_shown(learner, edit, dia
         shown = learner.run("who-run")
         assert diagnosis in shown and "AMQP_URL" not in shown and "skipped" not in shown
         assert learner.run("who-outcome").startswith(NOT_READY)
+    finally:
+        learner.run("worker-file")
+
+
+def test_a_worker_that_runs_but_is_wrong_gets_an_outcome(learner):
+    learner.run("worker-file", ('print("sent", body)', 'print("sent", bdy)'))
+    try:
+        edits = {"who-run": ("heavy=30, light=5", "heavy=2, light=1")}
+        assert learner.explained("who-outcome", edits, "run.facts.still_unacknowledged") == 8
     finally:
         learner.run("worker-file")

@@ -48,11 +48,8 @@ def test_a_prefetch_limit_leaves_the_backlog_in_the_queue(learner):
 
 
 def test_with_manual_acks_the_tasks_return_to_the_queue(learner):
-    sent = 'print("sent", body)'
-    learner.run(
-        "worker-file", (", auto_ack=True", ""), (sent, f"{sent}; channel.basic_ack(method.delivery_tag)")
-    )
+    learner.run("worker-file", ("auto_ack=True", "auto_ack=False"))
     edits = {"kill-run": ("equal(10, cost=15)", "growing(10, 0, 30)")}
     waiting = learner.explained("kill-outcome", edits, "run.counts.waiting")
     learner.run("worker-file")
-    assert waiting == 8
+    assert waiting == 10

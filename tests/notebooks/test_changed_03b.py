@@ -40,7 +40,7 @@ def test_a_changed_experiment_shows_its_own_outcome(outcome_id, edits, expected,
 @pytest.mark.parametrize(
     ("mistake", "expected"),
     [
-        (("    channel.basic_ack(method.delivery_tag)\n", ""), "forgot to acknowledge"),
+        (("    channel.basic_ack(method.delivery_tag)\n", ""), "without acknowledging"),
         (("time.sleep(", "tiem.sleep("), "NameError"),
     ],
 )

@@ -53,7 +53,7 @@ def test_a_changed_run_with_a_poison_message_is_explained(edits, done, learner):
 @pytest.mark.parametrize(
     ("mistake", "expected"),
     [
-        (("    channel.basic_ack(method.delivery_tag)\n", ""), "forgot to acknowledge"),
+        (("    channel.basic_ack(method.delivery_tag)\n", ""), "without acknowledging"),
         (("time.sleep(", "tiem.sleep("), "NameError"),
     ],
 )

@@ -76,7 +76,7 @@ REJECT_ALL = CATCH_ALL.replace("snd_email(body)", 'body.count(".")')
 MISTAKES = {
     "rejects everything": ({ACK: REJECT_ALL}, "TypeError", "started b'task"),
     "start_consuming": ({WAIT: "channel.start_consuming()"}, "AttributeError", "input("),
-    "forgotten ack": ({ACK: ""}, "forgot to acknowledge", "basic_ack(method.delivery_tag)"),
+    "forgotten ack": ({ACK: ""}, "without acknowledging", "basic_ack(method.delivery_tag)"),
     "exception": (TYPO, "raised NameError in work()", NAME_ERROR),
     "prefetch size": (
         {"channel.basic_consume": "channel.basic_qos(1)\nchannel.basic_consume"},
@@ -89,18 +89,21 @@ MISTAKES = {
         "before it subscribes",
         "line 16",
     ),
+    "no start_consuming": ({"pika.Connection": "pika.BlockingConnection"}, "never calls", "start_consuming"),
+    "second ack": ({ACK: ACK * 2}, "already answered", "basic_ack"),
     "coroutine": ({"def work": "async def work"}, "never awaits", "async"),
     "syntax error": ({"body):": "body)"}, "has a syntax error", 'File "worker.py", line 7'),
     "missing queue": ({'consume("tasks"': 'consume("task"'}, "'task', which doesn't exist", "line 16"),
     "wrong queue": ({'"tasks"': '"task"'}, "'task', but this experiment uses 'tasks'", "line 16"),
 }
+CANNOT_START = ("prefetch size", "no subscription", "prompt first", "syntax error", "missing queue")
 RARER_MISTAKES = {
     "logged exception": (
         {**TYPO, "import os": "import logging, os; logging.basicConfig()"},
         "raised NameError in work()",
         NAME_ERROR,
     ),
-    "other exception": ({ACK: "    1 / 0\n"}, "ZeroDivisionError in work(), so the message", "1 / 0"),
+    "other exception": ({ACK: "    1 / 0\n"}, "ZeroDivisionError in work() before", "1 / 0"),
     "exception with BlockingConnection": (
         {**TYPO, "pika.Connection": "pika.BlockingConnection", WAIT: "channel.start_consuming()"},
         "raised NameError in work()",
@@ -108,11 +111,10 @@ RARER_MISTAKES = {
     ),
     "caught exception": ({ACK: CATCH_ALL}, "raised NameError, which its except clause", "snd_email(body)"),
     "wrong signature": ({"properties, body):": "body):"}, "raised TypeError", "takes 3 positional"),
-    "ack never called": ({"(method.delivery_tag)": ""}, "forgot to acknowledge", "basic_ack"),
+    "ack never called": ({"(method.delivery_tag)": ""}, "without acknowledging", "basic_ack"),
     "ack without a tag": ({"method.delivery_tag": ""}, "without a valid delivery tag", "line 10"),
     "ack of the method": ({"method.delivery_tag": "method"}, "without a valid delivery tag", "line 10"),
-    "ack and auto_ack": ({", work)": ", work, auto_ack=True)"}, "auto_ack=True, but", "line 16"),
-    "exit after subscribing": ({WAIT: ""}, "exited right after subscribing", "input("),
+    "ack and auto_ack": ({", work)": ", work, auto_ack=True)"}, "auto_ack=True, but", "basic_ack"),
     "crash after subscribing": ({"input(": "inpt("}, "crashed with NameError", "line 17"),
 }
 
@@ -120,16 +122,20 @@ RARER_MISTAKES = {
 @pytest.mark.parametrize(
     "mistake", [*MISTAKES, *(pytest.param(name, marks=night) for name in RARER_MISTAKES)]
 )
-def test_a_mistake_is_named_without_waiting_for_a_timeout(lab, write_worker, mistake):
+def test_a_mistake_is_named_without_waiting_for_a_timeout(lab, write_worker, mistake, capsys, monkeypatch):
+    monkeypatch.setattr("labkit.lab.completion.STALL_WARNING", 1.0)
     replacements, cause, evidence = (MISTAKES | RARER_MISTAKES)[mistake]
     write_worker(replacements)
-    with pytest.raises(ProgramError) as raised:
-        experiment(lab)
-    error = raised.value
-    assert error.what.startswith("worker.py ") and cause in error.what
-    assert evidence in error.do
-    assert error.do.count("Traceback") <= 1
-    assert not any(word in str(error) for word in ("AMQP_URL", "site-packages", "sitecustomize"))
+    if mistake in CANNOT_START:
+        with pytest.raises(ProgramError) as raised:
+            experiment(lab)
+        shown = str(raised.value)
+    else:
+        assert experiment(lab).counts.published == 4
+        shown = capsys.readouterr().out
+    assert cause in shown and evidence in shown
+    assert shown.count("Traceback") <= 1
+    assert not any(word in shown for word in ("AMQP_URL", "site-packages", "sitecustomize"))
     assert lab.programs == {}
 
 
@@ -137,7 +143,7 @@ def test_a_wait_ends_too_and_the_fixed_worker_runs(lab, write_worker):
     write_worker({ACK: ""})
     (ada,) = lab.program("worker.py", names=["Ada"], consumers="tasks")
     lab.publish("tasks", tasks.equal(3, cost=1))
-    with pytest.raises(WaitTimeoutError, match="forgot to acknowledge"):
+    with pytest.raises(WaitTimeoutError, match="without acknowledging"):
         lab.wait(lambda: lab.ledger.counts().done, "the first ack", timeout=FOREVER)
     assert ada.state != "running"
     write_worker({})
@@ -170,7 +176,7 @@ def test_waiting_for_a_programs_output_ends_too(lab, write_worker):
     (ada,) = lab.program("worker.py", consumers="tasks")
     lab.publish("tasks", tasks.equal(1))
     with pytest.raises(BrokenProgramError, match="NameError"):
-        ada.wait_for("started", timeout=FOREVER)
+        ada.wait_for("all done", timeout=FOREVER)
     assert ada.state != "running"
 
 
@@ -180,14 +186,15 @@ def test_a_worker_that_rejects_everything_on_purpose_gets_one_warning(lab, write
     assert capsys.readouterr().out.count("TypeError: 42") == 1
 
 
-def test_a_wait_for_a_reworded_line_ends_and_shows_the_output(lab, write_worker, monkeypatch):
+def test_a_wait_for_a_reworded_line_ends_and_shows_the_output(lab, write_worker, monkeypatch, capsys):
     monkeypatch.setattr("labkit.programs.program_probes.OUTPUT_DELAY", 0)
     # Only a probe that sees the work could stand in for the line.
     write_worker({'"started", body': '"started", body.decode()', WAIT: f"{WAIT}\nchannel.basic_get('x')"})
     (ada,) = lab.program("worker.py", consumers="tasks")
     lab.publish("tasks", tasks.equal(3, cost=3000))
-    with pytest.raises(BrokenProgramError, match="started task 1"):
-        ada.wait_for("started b'task 3", timeout=FOREVER)
+    ada.wait_for("started b'task 3", timeout=FOREVER)
+    assert "started task 1" in capsys.readouterr().out
+    assert ada.state == "running"
 
 
 def test_the_record_stands_in_for_a_line_that_a_silent_worker_never_prints(lab, write_worker):

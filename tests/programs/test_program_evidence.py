@@ -43,18 +43,18 @@ def delivered_to_ada(bodies, mode="automatic"):
 @pytest.mark.parametrize(
     ("bugs", "seconds_apart", "tasks_remain", "expected"),
     [
-        ([True] * 3, 0, False, "stop"),
+        ([True] * 3, 0, False, "warn"),
         ([True] * 3, 0, True, "silent"),
-        ([True] * 3, 1, True, "stop"),
-        ([True] * 200, 0, True, "stop"),
-        ([True, False, True, True], 0, False, "stop"),
+        ([True] * 3, 1, True, "warn"),
+        ([True] * 200, 0, True, "warn"),
+        ([True, False, True, True], 0, False, "warn"),
         ([True, False, False], 0, False, "warn"),
         ([False] * 200, 1, True, "warn"),
         ([True], 0, False, "warn"),
         ([False] * 2, 9, False, "silent"),
     ],
 )
-def test_only_repeated_bugs_stop_a_rejecting_worker(tmp_path, bugs, seconds_apart, tasks_remain, expected):
+def test_repeated_rejections_get_a_warning(tmp_path, bugs, seconds_apart, tasks_remain, expected):
     ada = ProbeReports(tmp_path)
     ada.first = {kind: {"traceback": TRACEBACK} for kind in ("caught bug", "caught error")}
     ada.rejections = [{"time": number * seconds_apart, "bug": bug} for number, bug in enumerate(bugs)]

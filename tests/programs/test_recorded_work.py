@@ -229,6 +229,9 @@ def test_progress_restarts_the_clock_of_a_stall(monkeypatch):
         assert not stall.exceeds(60)
     now[0] = 198
     assert stall.exceeds(60)
+    for now[0], is_stalled in [(400, False), (600, True)]:
+        stall.excuse_pause()
+        assert stall.exceeds(60) is is_stalled
 
 
 def test_an_explanation_mentions_what_was_unusual(lab, start):

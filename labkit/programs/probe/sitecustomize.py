@@ -35,7 +35,6 @@ from pika.adapters import blocking_connection, thread_safe_connection
 REPORT_VARIABLE = "LABKIT_PROBE_REPORT"
 WORK_VARIABLE = "LABKIT_PROBE_WORK"  # set if the lab wants reports about every delivery
 NOT_FOUND = 404
-EARLY_EXIT_TIME = 1.0  # seconds after subscribing, within which a worker can't have meant to exit
 MAX_REJECTION_REPORTS = 200
 MAX_REMEMBERED_ANSWERS = 1000
 MAX_ERROR_LENGTH = 120  # characters
@@ -55,6 +54,7 @@ class Call:
     consumer: str
     tag: int
     is_answered: bool
+    auto_ack: bool
     has_published: bool = False
 
 
@@ -74,8 +74,8 @@ class Probe:
         self._limited_channel: Any = None
         self._unused_limit = 0  # the prefetch count of that channel, until it has a consumer
         self._has_crashed = False
-        self._subscribed_at: float | None = None
-        self._has_answered = False
+        self._publish_count = 0
+        self._publishing_channel: Any = None
 
     def install(self) -> None:
         """Start observing this process."""
@@ -83,8 +83,7 @@ class Probe:
         for channel_class in channel_classes:
             channel_class.basic_consume = self._wrap_consume(channel_class.basic_consume)
             channel_class.basic_qos = self._wrap_qos(channel_class.basic_qos)
-            if self._work_limit:
-                channel_class.basic_publish = self._wrap_publish(channel_class.basic_publish)
+            channel_class.basic_publish = self._wrap_publish(channel_class.basic_publish)
             for name in ("basic_ack", "basic_nack", "basic_reject"):
                 setattr(channel_class, name, self._wrap_answer(getattr(channel_class, name)))
         sys.excepthook = functools.partial(self._on_crash, sys.excepthook)
@@ -136,9 +135,9 @@ class Probe:
                 raise
             if not self._reported["subscribed"]:
                 threading.Thread(target=self._report_positions, name="labkit probe", daemon=True).start()
-            self._subscribed_at = time.monotonic()
             self._note_subscription(channel)
-            self._report("subscribed", queue=str(queue), auto_ack=bool(auto_ack), function=function, **place)
+            is_blocking = isinstance(channel, blocking_connection.BlockingChannel)
+            self._report("subscribed", queue=str(queue), blocking=is_blocking, function=function, **place)
             return tag
 
         return basic_consume
@@ -160,6 +159,8 @@ class Probe:
                 dict(zip(("prefetch_size", "prefetch_count", "global_qos"), args, strict=False)) | kwargs
             )
             count = settings.get("prefetch_count")
+            if count == 0:
+                self._report("zero prefetch")
             if count and channel is self._unlimited_channel and not settings.get("global_qos"):
                 self._report("late prefetch", count=count)
             self._limited_channel = channel if count else None
@@ -170,16 +171,26 @@ class Probe:
 
     def _wrap_publish(self, publish: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(publish)
-        def basic_publish(*args: Any, **kwargs: Any) -> Any:
+        def basic_publish(channel: Any, *args: Any, **kwargs: Any) -> Any:
             if call := self._calls.get(threading.get_ident()):
                 call.has_published = True
-            return publish(*args, **kwargs)
+            result = publish(channel, *args, **kwargs)
+            self._publish_count += 1
+            self._publishing_channel = channel
+            self._report("published")
+            return result
 
         return basic_publish
 
     def _wrap_callback(self, callback: Callable[..., Any], name: str, auto_ack: bool) -> Callable[..., Any]:
         def on_message(channel: Any, method: Any, properties: Any, body: bytes) -> None:
-            call = Call(channel, method.consumer_tag, method.delivery_tag, is_answered=bool(auto_ack))
+            call = Call(
+                channel,
+                method.consumer_tag,
+                method.delivery_tag,
+                is_answered=bool(auto_ack),
+                auto_ack=auto_ack,
+            )
             thread = threading.get_ident()
             self._calls[thread] = call
             self._report("called")
@@ -190,6 +201,8 @@ class Probe:
                 # In the main thread, SystemExit and KeyboardInterrupt end the program. Elsewhere, pika catches them.
                 if isinstance(error, Exception) or threading.current_thread() is not threading.main_thread():
                     self._report_exception(call, name, error)
+                else:
+                    self._report_work("left", call, last_line=_last_line(error))
                 if error.__traceback__ is not None:  # keep this wrapper out of what the program logs
                     error.__traceback__ = error.__traceback__.tb_next
                 raise
@@ -207,7 +220,9 @@ class Probe:
         is_held = not call.is_answered and call.channel.is_open
         if isinstance(error, BUGS) or (is_held and not is_outage):
             self._report("exception", function=function, traceback=traceback.format_exc(), held=is_held)
-        self._report_work("ended", call, error=_describe(error), outage=is_outage)
+        self._report_work(
+            "ended", call, error=_describe(error), outage=is_outage, last_line=_last_line(error)
+        )
 
     def _wrap_answer(self, answer: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(answer)
@@ -218,7 +233,6 @@ class Probe:
             if _is_typo(sys.exc_info()[1]):  # ``except Exception`` would reject every message because of it
                 self._report("caught typo", traceback=traceback.format_exc())
             if isinstance(tag, int) and (tag or multiple):
-                self._has_answered = True
                 self._note_answer(answer.__name__, channel, tag, multiple)
                 self._report_answer(answer.__name__)
             else:
@@ -237,6 +251,8 @@ class Probe:
                 del self._answers[next(iter(self._answers))]
         for thread, call in self._calls.copy().items():
             is_covered = tag == call.tag or (multiple and not 0 < tag < call.tag)
+            if call.channel is channel and tag == call.tag and call.auto_ack:
+                self._report("answer after auto-ack", call=method)
             if call.channel is not channel or not is_covered or call.is_answered:
                 continue
             call.is_answered = True
@@ -266,6 +282,8 @@ class Probe:
     def _report_answer(self, call: str) -> None:
         if call == "basic_ack":
             self._report("acknowledged")
+        else:
+            self._report("own rejection")
         if self._reported["acknowledged"]:
             return
         error = sys.exc_info()[1]
@@ -288,13 +306,10 @@ class Probe:
         excepthook(error_class, error, trace)
 
     def _on_exit(self) -> None:
-        if self._has_crashed:
-            return
-        self._report("exiting")
-        if self._subscribed_at is None or self._has_answered:
-            return
-        if time.monotonic() - self._subscribed_at < EARLY_EXIT_TIME:
-            self._report("early exit")
+        if self._publish_count and self._publishing_channel.is_open:
+            self._report("left open", publishes=self._publish_count, pid=os.getpid())
+        if not self._has_crashed:
+            self._report("exiting")
 
 
 @contextlib.contextmanager
@@ -332,6 +347,13 @@ def _script_lines(frame: FrameType | None) -> list[int]:
             lines.append(frame.f_lineno)
         frame = frame.f_back
     return lines
+
+
+def _last_line(error: BaseException) -> int:
+    """Return the callback's line on which a normal exit or a lost connection ended it; 0 for any other error."""
+    is_exit = isinstance(error, SystemExit) and not error.code
+    trace = error.__traceback__.tb_next if error.__traceback__ else None
+    return trace.tb_lineno if trace and (is_exit or isinstance(error, OUTAGES)) else 0
 
 
 def _is_deliberate(error: BaseException) -> bool:

@@ -40,6 +40,10 @@ def ending(facts: RunFacts) -> str:
     if not total:
         return "the lab didn't see any tasks"
     counts = Counter(_predicate(facts, trail) for trail in facts.once(trails_of))
+    if counts.keys() == {_REQUEUED, _PREDICATES[Outcome.WAITING]}:
+        return (
+            f"{all_of(total)} were left in the queue, including {counts[_REQUEUED]:,} that had been processed"
+        )
     done = facts.done_word.replace("done", "processed")
     if counts[_REQUEUED] and not any(record.automatic for record in facts.records.values()):
         done = "processed and acknowledged"

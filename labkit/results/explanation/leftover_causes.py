@@ -77,7 +77,9 @@ def backlog(facts: RunFacts) -> Iterator[str]:
         if facts.records[worker].state == "connected" or worker in stopped_by_cleanup
     ]
     tasks = "the waiting task" if len(waiting) == 1 else f"the {len(waiting):,} waiting tasks"
-    if not consumers:
+    if not facts.workers and facts.records:
+        yield f"{names(facts.records)} had already disconnected, so RabbitMQ kept {tasks}"
+    elif not consumers:
         # With a single queue, its name would add nothing.
         is_ambiguous = len(facts.ledger.routing.queues) > 1 and None not in queues
         queue = queue_names(queues, "or") if is_ambiguous else "the queue"

@@ -26,6 +26,7 @@ _CONNECTION_ERRORS = ("ConnectionClosed", "StreamLost", "ConnectionWrongState", 
 
 def mistakes(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence for each thing that went wrong inside a program."""
+    yield from facts.conditions.program_notes
     yield from _exceptions(facts)
     if needless := [event for event in facts.skips if event.task_id not in facts.only_skipped]:
         tasks = _tasks(facts, needless)
@@ -135,15 +136,19 @@ def _exceptions(facts: RunFacts) -> Iterator[str]:
     if others := list(by_class)[MAX_ERRORS:]:
         yield f"Other tasks failed with {listed([f'`{as_plain_text(error)}`' for error in others])}"
     for error, programs in _notices(facts, NoticeKind.LATE_EXCEPTION).items():
-        yield f"{_callback(programs)} raised `{as_plain_text(error)}` after it had answered RabbitMQ"
+        yield f"{_callback(programs)} raised `{as_plain_text(error)}` after it had dealt with its message"
 
 
 def _closed_producers(facts: RunFacts) -> Iterator[str]:
-    """Yield a sentence if RabbitMQ refused something that a client other than a worker did."""
+    """Yield a sentence if RabbitMQ closed a channel or a connection of a client other than a worker."""
     for closure in facts.ledger.closures():
-        if closure.name not in facts.records and closure.code not in (0, CONNECTION_FORCED):
+        if (
+            closure.name not in facts.records
+            and closure.what != "consumer"
+            and closure.code != CONNECTION_FORCED
+        ):
             reason = called(as_plain_text(closure.code_and_reason), MAX_REASON_LENGTH)
-            yield f"RabbitMQ closed a {closure.what} of {name(closure.name)} with the error {reason}"
+            yield f"RabbitMQ closed a {closure.what} of {name(closure.name)} ({reason})"
             return
 
 
