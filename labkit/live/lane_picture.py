@@ -151,9 +151,9 @@ class LanePicture(Picture):
         sample = tasks[:: math.ceil(len(tasks) / MAX_STRIPES) or 1]
         return "".join(chr(ord("a") + self._workload.group(task_id(task))) for task in sample)
 
-    def _queue(self, name: str, count: int, tasks: Iterable[int]) -> LaneQueue:
+    def _queue(self, name: str, count: int, tasks: Iterable[int], unacked: set[int]) -> LaneQueue:
         waiting = list(tasks)
-        return {**super()._queue(name, count, waiting), "strip": self._strip(waiting)}
+        return {**super()._queue(name, count, waiting, unacked), "strip": self._strip(waiting)}
 
     def _tray_size(self) -> int:
         return self._total if self._workload.numbered else LATEST_FINISHED

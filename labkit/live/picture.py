@@ -185,14 +185,34 @@ class Picture:
     def _queues(self) -> list[QueueRow]:
         names = self._queue_names
         waiting = self._in_delivery_order(self._tally.tasks(states.WAITING))
+        unacked = self._unacked_by_row()
         if len(names) == 1:
-            return [self._queue(names[0], self._tally.count(states.WAITING), waiting)]
+            return [self._queue(names[0], self._tally.count(states.WAITING), waiting, unacked[0])]
         if len(names) > MAX_QUEUES:
             names = [*names[: MAX_QUEUES - 1], f"{len(names) - MAX_QUEUES + 1} more queues"]
         return [
-            self._queue(name, len(tasks), tasks)
-            for name, tasks in zip(names, self._by_row(waiting), strict=True)
+            self._queue(name, len(tasks), tasks, kept)
+            for name, tasks, kept in zip(names, self._by_row(waiting), unacked, strict=True)
         ]
+
+    def _unacked_by_row(self) -> list[set[int]]:
+        """Return the tasks that each queue has delivered, and keeps until they are acknowledged."""
+        unacked: list[set[int]] = [set() for _ in self._queue_names[:MAX_QUEUES]]
+        for worker in self.state.workers:
+            tasks = [delivery.task for delivery in worker.held.values() if not delivery.acked_early]
+            rows = self._rows_of_worker(worker)
+            # A dead-lettered task is no longer in the queue that it was published to.
+            if len(rows) == 1:
+                unacked[rows[0]].update(tasks)
+                continue
+            for task in tasks:
+                unacked[self._row_of_task(task)].add(task)
+        return unacked
+
+    def _rows_of_worker(self, worker: WorkerRecord) -> list[int]:
+        subscription = self._routing.subscriptions.get(worker.name)
+        queues = subscription.queues if subscription else ()
+        return list(dict.fromkeys(self._rows.get(queue, 0) for queue in queues))
 
     def _in_delivery_order(self, tasks: Iterable[int]) -> Iterable[int]:
         priorities = self._routing.priority_of
@@ -200,7 +220,7 @@ class Picture:
             return tasks
         return sorted(tasks, key=lambda task: -priorities.get(self.state.ledger.task_id(task), 0))
 
-    def _queue(self, name: str, count: int, tasks: Iterable[int]) -> QueueRow:
+    def _queue(self, name: str, count: int, tasks: Iterable[int], unacked: set[int]) -> QueueRow:
         subscriptions = self._routing.subscriptions
         redeclared = count or any(
             worker.state == "connected"
@@ -209,9 +229,15 @@ class Picture:
             for worker in self.state.workers
         )
         gone = self._seen.gone_in_restart.get(name, self.now + 1) <= self.now and not redeclared
-        tokens = self._tokens(tasks, "ready")
-        label = name if self._seen.dispatch is None else short_name(name)
-        return QueueRow(name=label, note=self._queue_note(name), gone=gone, count=count, tokens=tokens)
+        return QueueRow(
+            name=name if self._seen.dispatch is None else short_name(name),
+            note=self._queue_note(name),
+            gone=gone,
+            count=count,
+            tokens=self._tokens(tasks, "ready"),
+            unacked=len(unacked),
+            outlines=self._tokens(sorted(unacked), "kept"),
+        )
 
     def _queue_note(self, name: str) -> str:
         if self._dispatch.single_active:
@@ -286,8 +312,7 @@ class Picture:
             setting = "" if prefetch is None else prefetch_limit(prefetch or None)
         if subscription and (priority := priority_label(subscription, self._queues_of(subscription))):
             setting += f", {priority}"
-        queues = subscription.queues if subscription else ()
-        rows = list(dict.fromkeys(self._rows.get(queue, 0) for queue in queues)) or [0]
+        rows = self._rows_of_worker(worker) or [0]
         has_row = len(self.state.workers) <= MAX_ROWS
         buffer = tasks.buffer[:MAX_TOKENS] if has_row else []
         tray = tasks.finished[-self._tray_size() :] if has_row else []

@@ -20,13 +20,15 @@ class Token(NamedTuple):
 
 
 class QueueRow(TypedDict):
-    """A queue and the first of the ``count`` tasks that are ready in it."""
+    """A queue and the first of the ``count`` tasks that are ready in it, and of the ``unacked`` ones that it keeps."""
 
     name: str
     note: str
     gone: bool
     count: int
     tokens: list[Token]
+    unacked: int
+    outlines: list[Token]
 
 
 class Bin(TypedDict):

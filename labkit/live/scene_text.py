@@ -25,6 +25,9 @@ def scene_text(scene: Scene) -> str:
     for queue in scene["queues"]:
         status = "gone" if queue["gone"] else f"{queue['count']} ready"
         lines.append(_line(queue["name"] or "queue", status, _labels(queue["tokens"], queue["count"])))
+        if unacked := queue["unacked"]:
+            kept = f"kept by RabbitMQ: {_labels(queue['outlines'], unacked)}"
+            lines.append(_line("", f"{unacked} unacked", kept))
     for worker in scene["workers"]:
         lines.append(_line(worker["name"], worker["status"], _work(worker, scene["final"])))
         if (pool := worker["pool"]) and pool["busy"] and pool["slots"]:
@@ -50,6 +53,8 @@ def _race_text(scene: Scene) -> str:
         details = [lane["finding"]]
         if ready := sum(queue["count"] for queue in lane["queues"]):
             details.append(f"{ready:,} ready")
+        if unacked := sum(queue["unacked"] for queue in lane["queues"]):
+            details.append(f"{unacked:,} unacked")
         if finished:
             details.append(f"per worker: {' '.join(map(str, finished))}")
         details += [

@@ -136,7 +136,7 @@ def test_it_rests_on_the_result_and_can_be_scrubbed_to_tasks_and_acks_in_flight(
     assert queue.bounding_box()["x"] < player.locator(".lk-answer.ack").bounding_box()["x"] < earlier
 
     scrub(player, 6.1)
-    assert not is_inside(task(player, 2), queue), "it is on its way back"
+    assert is_inside(task(player, 2), queue), "RabbitMQ has had it all along"
     assert player.locator(".lk-worker.trouble").count() == 1
 
 

@@ -8,6 +8,7 @@ const WIDE_HEIGHT = 216;
 const NARROW_HEIGHT = 264;
 const LABEL_HEIGHT = 19;
 const TUBE_HEIGHT = 34;
+const TUBE_LEFT = 100;
 const BIN_HEIGHT = 48;
 const QUEUE_BAND = 56;
 const ROOMY_PITCH = 54;
@@ -95,18 +96,19 @@ export function curve(from, to) {
 
 function widePlan(scene, width, smallCards) {
   const crowded = scene.workers.length > MAX_WORKER_ROWS;
-  const tubeWidth = Math.round(width * (queuesOnly(scene) ? 0.48 : crowded ? 0.17 : 0.245));
+  const tubeWidth = Math.round(width * (queuesOnly(scene) ? 0.48 : crowded ? 0.22 : 0.27));
   const single = scene.queues.length === 1;
   const room = WIDE_HEIGHT - (hasBinsBelow(scene) && !single ? BIN_HEIGHT + 4 : 0);
-  const queues = tubes(scene.queues.length, 112, tubeWidth, single ? -LABEL_HEIGHT / 2 : 0, room);
-  const left = 112 + tubeWidth + 56;
+  const queues = tubes(scene.queues.length, TUBE_LEFT, tubeWidth, single ? -LABEL_HEIGHT / 2 : 0, room);
+  const left = TUBE_LEFT + tubeWidth + 46;
   const workerArea = { x: left, y: 0, w: width - left, h: WIDE_HEIGHT };
   return {
     producer: { x: 19, y: middle(queues) - 23, w: 46, h: 46 },
     queues,
     workerArea: queuesOnly(scene) ? null : workerArea,
     desks: desks(scene, workerArea, smallCards ? 0.34 : hasPools(scene) ? 0.7 : 0.57),
-    binArea: { x: 0, y: WIDE_HEIGHT - BIN_HEIGHT - 2, w: 112 + tubeWidth, h: BIN_HEIGHT },
+    binArea: { x: 0, y: WIDE_HEIGHT - BIN_HEIGHT - 2, w: TUBE_LEFT + tubeWidth, h: BIN_HEIGHT },
+    key: single ? { x: TUBE_LEFT, y: queues[0].y + queues[0].h + 3, w: tubeWidth + 20, h: 30 } : { x: 0, y: 0, w: TUBE_LEFT - 6, h: 42 },
     hint: single ? { x: 0, y: 2, w: left - 30, h: 34 } : null,
     wire: (tube, entry) => curve({ x: tube.x + tube.w, y: tube.y + tube.h / 2 }, { x: left - 2, y: entry.y }),
   };

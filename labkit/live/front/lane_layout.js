@@ -2,7 +2,7 @@
 // a stripe in the color of each task, so a lane shows what is waiting behind what even with hundreds of tasks.
 import { clamp } from "./dom.js";
 import { lanePlan } from "./lane_plan.js";
-import { Layout, POOL_GAP, centerOf, inset, stateOf, toToken } from "./layout.js";
+import { Layout, POOL_GAP, centerOf, inset, queueCounts, stateOf, toToken } from "./layout.js";
 import { lineUp, stack } from "./packing.js";
 
 const STRIPE_WIDTH = 5;      // px for a task in a strip, at most
@@ -106,13 +106,16 @@ export class LaneLayout extends Layout {
     const tube = this.plan.queues[index];
     const state = this.addTube(queue, index);
     const name = queue.name || "Queue";
-    const count = this.plan.wide && tube.label.y < tube.y - 8 ? `${queue.count} ready` : String(queue.count);
+    const count = this.plan.wide && tube.label.y < tube.y - 8 ? queueCounts(queue) : String(queue.count);
     this.part(`queue name ${index}`, `lk-label ${state}`, tube.label, this.plan.wide ? name : briefName(name), "", this.scene.down ? "down" : count);
     if (queue.note && this.scene.queues.length === 1) {
       const below = { x: 0, y: tube.y + tube.h + 1, w: tube.x + tube.w + (this.plan.wide ? tube.x : 6), h: 15 };
       this.part("queue note", "lk-count", below, queue.note);
+    } else if (queue.unacked && !this.plan.wide && this.scene.queues.length === 1) {
+      this.part("queue note", "lk-count", { ...tube, y: tube.y + tube.h + 1, h: 15 }, `${queue.unacked} unacked`);
     }
-    this.addWaiting(`queue ${index}`, queue, inset(tube, 4, tube.h > 22 ? 4 : 2.5), { zone: "queue", queue: index });
+    const room = this.addOutlines(queue, index, inset(tube, 4, tube.h > 22 ? 4 : 2.5));
+    this.addWaiting(`queue ${index}`, queue, room, { zone: "queue", queue: index });
   }
 
   addBin(bin, frame) {

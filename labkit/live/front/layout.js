@@ -1,6 +1,7 @@
 // Turn a scene into rectangles: `parts` (frames and labels), `tasks`, and the `wires` that tasks travel along.
 import { clamp } from "./dom.js";
 import { curve, floorPlan } from "./floor_plan.js";
+import { outlineKey } from "./outline_motion.js";
 import { MAX_TASK_WIDTH, lineUp, stack, taskWidth } from "./packing.js";
 import { fitsText, holdsLabel, slotGrid } from "./slot_grid.js";
 
@@ -9,6 +10,8 @@ const SLOT_WIDTH = 22;
 const BUFFER_LABEL_WIDTH = 44;
 export const POOL_GAP = 9;  // px between a pool and its buffer
 const POOL_SHARE = 0.62;  // of the room for tasks on a card, at most
+const OUTLINE_SHARE = 0.55;  // of a queue that outlines may take up when the ready tasks need the room too
+const KEYED_TUBE = 340;      // px from which a queue's label has room to explain the outlines
 const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
 const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting"];
 
@@ -30,6 +33,10 @@ function wireLook(worker) {
   return worker.polls ? "polling" : "";
 }
 
+export function queueCounts({ count, unacked }) {
+  return unacked ? `${count} ready, ${unacked} unacked` : `${count} ready`;
+}
+
 export function centerOf({ x, y, w, h }) {
   return { x: x + w / 2, y: y + h / 2 };
 }
@@ -49,6 +56,7 @@ export function layOut(scene, width, height = null) {
 export class Layout {
   parts = new Map();  // by key: { look, x, y, w, h, texts }
   tasks = new Map();  // by key: a token with its rectangle, its `zone`, and its `queue` or `worker`
+  outlines = new Map();  // the same for the unacknowledged messages that the queues keep
   wires = [];         // { points, look }
   inlets = [];        // by queue: the way from the producer
   routes = new Map(); // by worker's name: { wires (by queue), card, slot, buffer, queue, button, roomy }
@@ -64,6 +72,7 @@ export class Layout {
     // Last, so that a finished copy of a task never takes the key of the message that is still on its way.
     scene.workers.forEach((worker, index) => this.addTray(worker, this.plan.desks[index].tray));
     if (this.plan.hint && scene.published) this.addHint();
+    if (this.plan.key) this.addKey();
     if (!scene.workers.length && this.plan.workerArea) {
       const { x, y, w, h } = this.plan.workerArea;
       const card = { x, y: y + h / 2 - 28, w: w * 0.57, h: 56 };
@@ -115,6 +124,35 @@ export class Layout {
     this.part("hint", "lk-hint", this.plan.hint, `Click a task to see its history.${widths}`);
   }
 
+  // Say what the outlines are, or why there are none.
+  addKey() {
+    const { queues, workers } = this.scene;
+    const single = queues.length === 1;
+    const place = { ...this.plan.key, y: this.plan.key.y + (this.parts.has("queue note") ? 16 : 0) };
+    if (queues.some((queue) => queue.unacked)) {
+      this.part("key", "lk-key outlined", place, single ? "RabbitMQ's copy, kept until the ack" : "RabbitMQ's copy");
+    } else if (single && workers.length && workers.every((worker) => worker.setting.startsWith("auto-ack"))) {
+      this.part("key", "lk-key", place, "Auto-ack: RabbitMQ keeps no copy of a message that it has delivered");
+    }
+  }
+
+  // Line up a queue's unacknowledged messages at its head, and return the room that is left for the ready ones.
+  addOutlines(queue, index, room) {
+    if (!queue.unacked) return room;
+    const readyWidth = queue.tokens.reduce((sum, token) => sum + this.widthOf(toToken(token), 0.5) + 3, 0);
+    const w = Math.max(room.w * OUTLINE_SHARE, room.w - readyWidth);
+    const countWidth = Math.min(w, 12 + 8 * String(queue.unacked).length);
+    const widthOf = (token, squeeze) => this.widthOf(token, 0) - (squeeze || token.label.length > 1 || this.plan.bare ? 0 : 4);
+    const line = lineUp(queue.outlines.map(toToken), queue.unacked, { ...room, x: room.x + room.w - w, w }, { widthOf, final: true, reserve: countWidth + 3 });
+    for (const box of line.boxes) this.outlines.set(outlineKey(box.task), { ...box, zone: "queue", queue: index });
+    let { left } = line;
+    if (line.hidden) {
+      this.part(`more outlines ${index}`, "lk-outline counted", { ...room, x: left - countWidth, w: countWidth }, `+${line.hidden}`);
+      left -= countWidth + 3;
+    }
+    return { ...room, w: Math.max(0, left - room.x) };
+  }
+
   // Add a queue's frame and the wire from the producer, and return the queue's state.
   addTube(queue, index) {
     const tube = this.plan.queues[index];
@@ -133,14 +171,16 @@ export class Layout {
     const state = this.addTube(queue, index);
     const label = { x: tube.x, y: tube.y - 19, w: narrow && !workerArea ? this.width - tube.x : tube.w, h: 18 };
     const down = this.scene.queues.length > 1 ? "down" : "RabbitMQ is down";
-    const status = this.scene.down ? down : queue.gone ? "" : `${queue.count} ready`;
+    const status = this.scene.down ? down : queue.gone ? "" : queueCounts(queue);
     // Next to workers there is only room for the name.
-    const note = workerArea ? (queue.name && "queue") : narrow ? queue.note.replace(" messages", "") : queue.note;
+    let note = workerArea ? (queue.name && "queue") : narrow ? queue.note.replace(" messages", "") : queue.note;
+    if (queue.unacked) note = narrow && tube.w >= KEYED_TUBE ? "outline: RabbitMQ's copy" : "";
     this.part(`queue name ${index}`, `lk-label ${state}`, label, queue.name || "Queue", note, status);
     if (workerArea && queue.note && !narrow && this.scene.queues.length === 1) {
       this.part("queue note", "lk-count", { ...tube, y: tube.y + tube.h + 2, h: 18 }, queue.note);
     }
-    this.addLine(`queue ${index}`, queue.tokens, queue.count, inset(tube, 5, tube.h > 26 ? 4 : 2), { zone: "queue", queue: index });
+    const room = this.addOutlines(queue, index, inset(tube, 5, tube.h > 26 ? 4 : 2));
+    this.addLine(`queue ${index}`, queue.tokens, queue.count, room, { zone: "queue", queue: index });
   }
 
   addBin(bin, frame) {

@@ -5,13 +5,14 @@
 // therefore blend, and the picture is never more than MAX_MOVE behind the run. A plan's `tempo` speeds all of it up.
 import { clamp } from "./dom.js";
 import { centerOf, toToken } from "./layout.js";
+import { ANSWER_SECONDS, REFILL_SECONDS, answeredOutlines, outlineKey, outlineOrigin, refilledOutline } from "./outline_motion.js";
 
 const MAX_MOVE = 1.7;     // seconds from a scene until all of its moves are over
 const MAX_TRIP = 0.8;     // seconds
 const ACK_LEAD = 0.15;    // seconds by which an ack sets off before the task that it makes room for
 const MAX_STAGGER = 0.35; // seconds between the first and the last task that set off in the same scene
 const TRAVEL_SPEED = 800; // px per second
-const ANSWER_SECONDS = 0.45;
+const MIN_TRIP = 0.2;     // seconds
 const ANSWER_CLEARANCE = 16;  // px between a worker and the point where its ack joins the wire
 const AT_REST = { x: 0, y: 0, w: 0, h: 0, opacity: 1, travels: false };
 const MAX_CACHED = 80;    // scenes
@@ -80,31 +81,65 @@ function origin(to, before, layout) {
   return { ...at({ x: tube.x + (layout.plan.bare ? tube.w - to.w : to.w / 2), y: centerOf(tube).y }), zone: "queue" };
 }
 
+function staysPut(from, to) {
+  return !from.unseen && from.x === to.x && from.y === to.y && from.w === to.w;
+}
+
+function isWithinQueue({ from, to }) {
+  return from.zone === "queue" && to.zone === "queue";
+}
+
+function outlineMoves(before, layout, taskMoves) {
+  const moves = [];
+  for (const [key, to] of layout.outlines) {
+    const { from, refills } = outlineOrigin(to, before);
+    if (!refills && (layout.plan.bare || staysPut(from, to))) continue;
+    // A task that goes straight to a worker leaves its outline behind as it passes through the queue.
+    const passing = taskMoves.find((move) => move.to.task === to.task && move.from.zone === "producer");
+    const delay = passing ? passing.delay + passing.seconds * 0.4 : 0;
+    moves.push({ key, from, to, path: pathThrough([centerOf(from), centerOf(to)]), seconds: MIN_TRIP, delay, travels: false, refills });
+  }
+  return moves;
+}
+
+// Returns the `moves`, the `answered` outlines, and the `pause` in seconds before the queues close their gaps.
 function movesBetween(before, layout) {
   const moves = [];
   for (const [key, to] of layout.tasks) {
-    const from = before?.tasks.get(key) ?? before?.tasks.get(String(to.task)) ?? origin(to, before, layout);
+    const refilled = refilledOutline(key, to, before);
+    const from = refilled ?? before?.tasks.get(key) ?? before?.tasks.get(String(to.task)) ?? origin(to, before, layout);
     const between = waypoints(from, to, layout);
-    if (!between.length && !from.unseen && from.x === to.x && from.y === to.y && from.w === to.w) continue;
+    if (!between.length && !refilled && staysPut(from, to)) continue;
     // In a long, fast line, tasks that slide forward would only blur.
     if (layout.plan.bare && !between.length && to.zone !== "bin") continue;
     const path = pathThrough([centerOf(from), ...between, centerOf(to)]);
     const falls = to.zone === "bin" && from.zone !== "bin";
     const speed = layout.plan.narrow ? 2 * TRAVEL_SPEED : TRAVEL_SPEED;  // its wires are twice as long
-    const seconds = falls ? MAX_TRIP : clamp(path.length / speed, 0.2, MAX_TRIP);
-    moves.push({ key, from, to, path, seconds, delay: 0, travels: falls || between.length > 0 });
+    const seconds = falls ? MAX_TRIP : clamp(path.length / speed, MIN_TRIP, MAX_TRIP);
+    moves.push({ key, from, to, path, seconds, delay: 0, travels: falls || between.length > 0, refills: Boolean(refilled) });
   }
   const travelers = moves.filter((move) => move.travels).sort((a, b) => a.to.task - b.to.task);
   travelers.forEach((move, index) => { move.delay = index * Math.min(0.07, MAX_STAGGER / travelers.length); });
-  return moves;
+  moves.push(...outlineMoves(before, layout, moves));
+  const answered = answeredOutlines(before, layout);
+  let pause = answered.length ? ANSWER_SECONDS : 0;
+  for (const move of moves.filter(({ refills }) => refills)) {
+    move.delay += REFILL_SECONDS;
+    pause = REFILL_SECONDS;
+  }
+  return { moves, answered, pause };
 }
 
 // Tasks travel more slowly in the picture than in reality, so a task finishes one trip before it moves on.
 // `arrivals` has the seconds until each traveling task gets there.
-function waitForArrivals(moves, arrivals, answers) {
+function waitForArrivals(moves, arrivals, answers, pause) {
   for (const move of moves) {
+    if (isWithinQueue(move)) move.delay = Math.max(move.delay, pause);
     const madeRoom = move.travels && answers.some((answer) => answer.worker === move.to.worker);
-    const wait = Math.max(arrivals.get(move.key) ?? 0, move.delay + (madeRoom && move.from.zone === "queue" ? ACK_LEAD : 0));
+    const arrival = move.refills ? 0 : arrivals.get(move.key) ?? 0;
+    // A task that is requeued faster than it can travel would otherwise never be seen to leave the queue.
+    move.loops = move.refills && move.travels && move.to.deliveries > 2 && arrivals.get(move.key) > 0;
+    const wait = Math.max(arrival, move.delay + (madeRoom && move.from.zone === "queue" ? ACK_LEAD : 0));
     move.delay = Math.min(wait, MAX_MOVE - move.seconds);
   }
   for (const answer of answers) {
@@ -181,36 +216,57 @@ export class Motion {
       const arrivals = new Map();
       const { tempo = 1 } = this.#layout(scene).plan;
       const ageOf = (earlier) => (scene.t - earlier.t) * tempo;
-      for (let at = index - 1; scenes[at]?.take === scene.take && ageOf(scenes[at]) < MAX_TRIP + MAX_STAGGER; at--) {
-        for (const { key, delay, seconds, travels } of this.#movesOf(scenes, at)) {
-          if (travels && !arrivals.has(key)) arrivals.set(key, delay + seconds - ageOf(scenes[at]));
+      const latest = this.#movesOf(scenes, index);
+      let { pause } = latest;
+      for (let at = index - 1; scenes[at]?.take === scene.take && ageOf(scenes[at]) < MAX_MOVE; at--) {
+        const earlier = this.#movesOf(scenes, at);
+        pause = Math.max(pause, earlier.pause - ageOf(scenes[at]));
+        for (const { key, delay, seconds, travels, refills } of earlier.moves) {
+          if ((travels || refills) && !arrivals.has(key)) arrivals.set(key, delay + seconds - ageOf(scenes[at]));
         }
       }
-      const moves = this.#movesOf(scenes, index).map((move) => ({ ...move }));
+      const moves = latest.moves.map((move) => ({ ...move }));
       const answers = answersBetween(this.#layoutBefore(scenes, index), this.#layout(scene));
-      waitForArrivals(moves, arrivals, answers);
-      return { moves, answers };
+      waitForArrivals(moves, arrivals, answers, pause);
+      return { moves, answers, answered: latest.answered };
     });
   }
 
-  // Return the layout of the scene at `index`, how far each moving task is from its place, and the acks in flight.
+  // Return the layout of the scene at `index`, how far each moving task is from its place, the acks in flight,
+  // and the outlines, including those that an ack is about to remove.
   frame(scenes, index, position, animated) {
     const { take } = scenes[index];
     const offsets = new Map();
     const answers = [];
-    const { tempo = 1 } = this.#layout(scenes[index]).plan;
+    const layout = this.#layout(scenes[index]);
+    const outlines = new Map(layout.outlines);
+    const restarted = new Set();  // the keys of requeued tasks, whose earlier moves no longer matter
+    const { tempo = 1 } = layout.plan;
     for (let at = index; animated && scenes[at]?.take === take; at--) {
       const age = (position - scenes[at].t) * tempo;
       if (age >= MAX_MOVE) break;
       const change = this.#change(scenes, at);
-      for (const move of change.moves) addOffset(offsets, move, age);
+      for (const move of change.moves) {
+        if (restarted.has(move.key)) continue;
+        const length = move.delay + move.seconds;
+        addOffset(offsets, move, move.loops && age < length ? (position * tempo) % length : age);
+        if (move.refills) restarted.add(move.key);
+        // An outline takes over the place of its task, which may still be moving up.
+        if (isWithinQueue(move) && move.key === String(move.to.task)) {
+          const from = { ...move.from, look: move.refills ? move.from.look : undefined };
+          addOffset(offsets, { ...move, key: outlineKey(move.key), from }, age);
+        }
+      }
+      for (const [key, outline] of age < ANSWER_SECONDS ? change.answered : []) {
+        if (!outlines.has(key)) outlines.set(key, { ...outline, look: `${outline.look} answered` });
+      }
       for (const { kind, roomy, worker, path, delay } of change.answers) {
         const share = (age - delay) / ANSWER_SECONDS;
         if (share > 0 && share < 1) answers.push({ key: `${kind} ${worker} ${scenes[at].t}`, kind, roomy, ...pointAlong(path, share) });
       }
     }
-    hideOvertakers(this.#layout(scenes[index]), offsets);
-    return { layout: this.#layout(scenes[index]), offsets, answers };
+    hideOvertakers(layout, offsets);
+    return { layout, offsets, answers, outlines };
   }
 }
 

@@ -9,6 +9,7 @@ const ANSWER_WORDS = { ack: "ack", nack: "reject" };
 const ANSWER_SIGNS = { ack: "✓", nack: "✕" };
 const TASK_STATES = {
   ready: "ready in the queue",
+  kept: "unacknowledged, so RabbitMQ keeps a copy",
   held: "waiting at the worker",
   forgotten: "waiting at the worker, already deleted from the queue",
   work: "in progress",
@@ -63,6 +64,7 @@ function badge(task) {
 export class Stage {
   #parts = new Map();
   #tasks = new Map();
+  #outlines = new Map();
   #answers = new Map();
   #layout = null;
 
@@ -76,15 +78,22 @@ export class Stage {
       return path;
     });
     this.partLayer = add(this.element, "div");
+    this.outlineLayer = add(this.element, "div", { "aria-hidden": "true" });
     this.taskLayer = add(this.element, "div", { role: "group", "aria-label": "Tasks. Use the arrow keys to choose one." });
     this.answerLayer = add(this.element, "div", { "aria-hidden": "true" });
   }
 
   // `age` is the time since the scene began, in seconds.
-  draw({ layout, offsets, answers }, age) {
+  draw({ layout, offsets, answers, outlines }, age) {
     if (layout !== this.#layout) this.#drawScene(layout);
     this.#layout = layout;
     for (const [key, task] of layout.tasks) this.#place(this.#tasks.get(key), task, offsets.get(key), age);
+    reconcile(this.outlineLayer, this.#outlines, outlines, (parent) => add(parent, "div"), (element, outline, key) => {
+      setText(element, outline.label);
+      setAttribute(element, "title", describe(outline, layout.scene));
+      setAttribute(element, "data-badge", badge(outline));
+      this.#place(element, outline, offsets.get(key), age, "lk-outline");
+    });
     reconcile(
       this.answerLayer, this.#answers, new Map(answers.map((answer) => [answer.key, answer])),
       (parent) => add(parent, "span"),
@@ -125,7 +134,7 @@ export class Stage {
     if (!this.taskLayer.querySelector('[tabindex="0"]')) this.taskLayer.firstChild?.setAttribute("tabindex", 0);
   }
 
-  #place(element, task, offset, age) {
+  #place(element, task, offset, age, kind = "lk-task") {
     const w = task.w + (offset?.w ?? 0);
     const x = task.x + (offset?.x ?? 0) - (w - task.w) / 2;
     const h = task.h + (offset?.h ?? 0);
@@ -135,7 +144,7 @@ export class Stage {
     if (task.zone === "work") css += `;background-size:${Math.round(100 * clamp(task.progress + task.pace * age, 0, MAX_PROGRESS))}% 100%, auto`;
     const look = offset?.look && !task.look.includes("sliver") ? offset.look : task.look;
     const size = task.label.length > MAX_LABEL ? " long" : "";
-    setAttribute(element, "class", `lk-task ${look}${size}${task.group ? ` grouped group-${task.group}` : ""}`);
+    setAttribute(element, "class", `${kind} ${look}${size}${task.group ? ` grouped group-${task.group}` : ""}`);
     setStyle(element, css);
   }
 }
