@@ -16,6 +16,7 @@ class LabFollower:
         self._asks_broker = asks_broker
         self._observer = LabObserver(lab)
         self.ledger = self._observer.ledger
+        self.output = self._observer.output
         self.state = RunState(self.ledger)
         self._answers = 0  # of the observer, at the last read
         # By running delivery: the seconds of work done at normal speed, and the time of the last picture
@@ -26,14 +27,14 @@ class LabFollower:
         """Bring the state up to date, and return True if anything is new."""
         observer = self._observer
         # In this order, the delivery of each printed line and the queue of each task are known when they are drawn.
-        observer.read_output()
+        printed = observer.read_output()
         news = self.state.read()
         observer.read_queues()
         if self._asks_broker:
             observer.ask_broker(broker_down=self.state.broker_down, restarts=self.state.restarts)
         news += observer.answers - self._answers
         self._answers = observer.answers
-        return news > 0
+        return printed or news > 0
 
     def read_result(self) -> None:
         """Read the last events, and wait for the broker's answers about them."""

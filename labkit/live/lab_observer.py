@@ -10,6 +10,7 @@ from labkit.errors import LabError, QueueMissingError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
 from labkit.live.observations import DeclaredQueue, Report, observations_of
+from labkit.live.program_output import ProgramOutput
 from labkit.management.topology import Topology
 
 REPORT = re.compile(r"^(started|redelivered|sent) (.+?) *$", re.MULTILINE)
@@ -31,13 +32,19 @@ class LabObserver:
         self.ledger = self._experiment.ledger
         self._seen = observations_of(self.ledger)
         self._seen.seconds_per_dot = lab.seconds_per_dot
+        self.output = ProgramOutput([lab.broker.password, lab.broker.management_credentials[1]])
         self.answers = 0  # how often the broker has told it something
         self._tasks_read = 0
         self._queues_asked = 0
         self._restarts_checked = 0
         self._asking: threading.Thread | None = None
 
-    def read_output(self) -> None:
+    def read_output(self) -> bool:
+        """Read what the programs have printed, and return True if any of it is new."""
+        self._read_reports()
+        return self.output.read(list(self._experiment.programs.launched))
+
+    def _read_reports(self) -> None:
         """Read the lines that programs without a probe have printed since the last call."""
         seen = self._seen
         for name, program in list(self._experiment.programs.by_name.items()):

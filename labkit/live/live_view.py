@@ -227,6 +227,8 @@ class Watch:
             final=self._ended,
         )
         scene = picture.scene(faults={} if self._ended else self.buttons.state)
+        scene["output"] = self._follower.output.printed(final=self._ended)
+        scene["morePrograms"] = self._follower.output.hidden_programs
         if self._ended:
             scene["histories"] = all_histories(self._state)
         self._show(self._film.stamp(scene))

@@ -18,7 +18,8 @@ class OutputReader(threading.Thread):
     def __init__(self, pipe: IO[bytes], program_name: str) -> None:
         super().__init__(name=f"output of {program_name}", daemon=True)
         self._pipe = pipe
-        self._output = b""
+        # The output and the number of line breaks before it. They are replaced together, so reading needs no lock.
+        self._kept = (b"", 0)
         self._lock = threading.Lock()
         if sys.platform != "win32":
             os.set_blocking(pipe.fileno(), False)
@@ -28,10 +29,18 @@ class OutputReader(threading.Thread):
         if sys.platform != "win32":
             # On a busy computer, the lab can learn that a worker has died before this thread has seen its last lines.
             self._read_available()
-        output = self._output
+        output, _ = self._kept
         if len(output) == MAX_OUTPUT:  # the first line has lost its beginning
             output = output.partition(b"\n")[2] or output
         return output.decode("utf-8", "replace").replace("\r\n", "\n")
+
+    def tail(self) -> tuple[int, str]:
+        """Return how many lines are no longer kept in full, and the output after them. This never waits."""
+        output, dropped = self._kept
+        if len(output) == MAX_OUTPUT:
+            output = output.partition(b"\n")[2]
+            dropped += 1
+        return dropped, output.decode("utf-8", "replace")
 
     def run(self) -> None:
         """Read until the program, and everything that it started, has closed the pipe."""
@@ -51,5 +60,7 @@ class OutputReader(threading.Thread):
         with self._lock:
             chunk = b"" if self._pipe.closed else self._pipe.read(READ_SIZE)
             if chunk:  # None if the pipe is empty
-                self._output = (self._output + chunk)[-MAX_OUTPUT:]
+                output, dropped = self._kept
+                output += chunk
+                self._kept = (output[-MAX_OUTPUT:], dropped + output[:-MAX_OUTPUT].count(b"\n"))
         return chunk != b""

@@ -9,6 +9,7 @@ import { layOut } from "./layout.js";
 import { Legend } from "./legend.js";
 import { Motion } from "./motion.js";
 import { Playhead } from "./playhead.js";
+import { ProgramOutput } from "./program_output.js";
 import { RaceBoard } from "./race_board.js";
 import { Stage } from "./stage.js";
 import { TaskHistory } from "./task_history.js";
@@ -44,6 +45,7 @@ export class Picture {
     this.legend = new Legend(this.caption);
     this.frame = add(body, "div", { class: "lk-picture", role: "group", "aria-label": "The producer, the queue and the workers" });
     this.stage = new Stage(this.frame);
+    this.output = new ProgramOutput(body, () => this.redraw());
     this.controls = new Controls(body, this.playhead, () => this.redraw());
     this.history = new TaskHistory(body, (task, lane) => this.#lookUp(task, lane));
     this.history.listenTo(this.stage.taskLayer);
@@ -148,6 +150,7 @@ export class Picture {
       layout = frame.layout;
     }
     this.faults.show(playhead.mode === "following" ? layout : null);
+    this.output.show(scene, playhead.scenes);
     this.controls.show(scene, scene.now + (scene.running ? age : 0));
     setText(this.title, scene.title || (playhead.newest.take ? `Run ${scene.take + 1}` : ""));
     setText(this.sentence, scene.caption);
