@@ -17,7 +17,10 @@ common symbols are:
 
 The picture has these limits:
 
-- Moving tasks trail the numbers by up to 1.7 seconds, and the replay of a single run skips idle periods.
+- Moving tasks trail the run by up to 1.7 seconds. The picture of a single run counts a task as done once it has
+  arrived, and its replay skips idle periods.
+- A message has no outline in its queue if it's delivered and acknowledged between two frames, or if its worker appears
+  only in the broker's metrics.
 - A replay has task histories for runs of up to 250 tasks, or 48 in a race.
 - A race shows 16 workers per lane and colors six classes or keys. After a speed-up, its times are in the workload's
   units, except in task histories. Strategies that run one after another have no fault buttons.

@@ -8,7 +8,7 @@ from labkit.base.words import called, duration, listed, plural, some
 from labkit.ledger import Kind
 from labkit.ledger import task_states as states
 from labkit.live.run_state import RunState
-from labkit.live.scene import WorkerRow
+from labkit.live.scene import Totals, WorkerRow
 from labkit.live.task_locations import TaskLocations
 from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import capitalized
@@ -37,17 +37,20 @@ TROUBLE = {
 }
 
 
-def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) -> str:
+def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) -> Totals:
     """Return where the tasks are right now, and what is wrong with the broker or the workers."""
     sentences = ["No tasks have been published yet."]
     tally = where.tally
+    skipped = where.only_skipped()
     if tally.total:
         done = where.done_word()
         parts = [
-            f"{tally.count(states.DONE):,} of {plural(tally.total, 'task')} {done}",
-            f"{tally.count(states.WAITING):,} ready",
-            f"{tally.count(states.IN_FLIGHT):,} with workers",
+            f"{{done}} of {plural(tally.total, 'task')} {done}",
+            "{ready} ready",
+            "{held}",
         ]
+        if skipped:
+            parts.append(f"{skipped:,} apparently skipped")
         parts += [f"{count:,} {words}" for place, words in ELSEWHERE.items() if (count := tally.count(place))]
         if twice := tally.done_twice():
             parts.append(f"{len(twice):,} {done} twice")
@@ -61,7 +64,12 @@ def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) 
     for status, words in TROUBLE.items():
         if names := [called(worker["name"]) for worker in workers if worker["status"] == status]:
             sentences.append(f"{some(names, MAX_NAMED)} {words.format(be=_agree('is', len(names)))}.")
-    return " ".join(sentences)
+    return Totals(
+        " ".join(sentences),
+        tally.count(states.DONE) - skipped,
+        tally.count(states.WAITING),
+        tally.count(states.IN_FLIGHT),
+    )
 
 
 def result(state: RunState, ending: Ending, speed_up: float) -> str:
@@ -100,7 +108,8 @@ def result(state: RunState, ending: Ending, speed_up: float) -> str:
         sentence = listed(parts)
     if done - skipped == total:
         sentence += f" in {duration(ending.duration * speed_up)}"
-        if total > 1 and not cause:
+        # The shares would include the duplicates that a worker skipped.
+        if total > 1 and not cause and not any(map(state.skips, state.workers)):
             sentence += _shares(ending.finished)
     elif tally.count(states.HANDED_OVER) == total:
         sentence += ", so the outcome is unknown"

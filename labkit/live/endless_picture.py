@@ -64,6 +64,7 @@ class EndlessPicture(Picture):
     ) -> Scene:
         """Return the picture as plain data, with the state of the workers' buttons."""
         scene = super().scene(speed, ended=ended, faults=faults)
+        del scene["totals"]  # they leave out the forgotten tasks
         published = self._tally.total + self._ledger.forgotten.total()
         totals = self._totals(published)
         # Tasks that wait for a worker don't move, so the browser has nothing to animate.

@@ -83,6 +83,8 @@ class LanePicture(Picture):
         flaws = [outcome.text] if outcome.is_flaw else []
         if twice := len(self._tally.done_twice()):
             flaws.insert(0, f"{twice:,} done twice")
+        if skipped := self._where.only_skipped():
+            flaws.insert(0, f"{skipped:,} apparently skipped")
         phase, status = self._progress_report(duration(clock * self._dispatch.speed_up), flaws)
         remarks = [outcome.text] if outcome.text and not outcome.is_flaw else []
         say = "; ".join([f"{self.title}: {status}", *remarks])

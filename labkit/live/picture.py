@@ -115,12 +115,13 @@ class Picture:
         clock = state.clock(self.now if busy and not self._final else state.end(self.now))
         speed_up = self._dispatch.speed_up
         totals = captions.totals(state, where, workers)
-        caption = totals
+        caption = str(totals)
         if self._final:
             caption = captions.result(state, state.ending(where.sightings, self._facts), speed_up)
         return {
             "title": self.title,
-            "say": totals,
+            "say": str(totals),
+            "totals": totals,
             "caption": caption,
             "at": self.now,
             "now": round(clock, 2),
@@ -335,6 +336,7 @@ class Picture:
             waiting=len(tasks.buffer),
             buffer=[self._token(delivery.task, _buffer_look(delivery, log)) for delivery in buffer],
             finished=tasks.finished_count,
+            skipped=self.state.skips(worker),
             word=self._where.done_word(worker),
             tray=[self._finished(delivery, log) for delivery in tray],
             acks=0 if worker.auto_ack else worker.acknowledged,
@@ -411,7 +413,9 @@ class Picture:
 
     def _finished(self, delivery: Delivery, log: WorkerLog) -> Token:
         look = "handed" if delivery.end == Kind.HANDED_OVER and delivery not in log.sent else "done"
-        if self._tally.times_done(delivery.task) > 1:
+        if delivery.skipped:
+            look = "skipped"
+        elif self._tally.times_done(delivery.task) > 1:
             look += " twice"
         if (
             delivery.end != Kind.ACKNOWLEDGED
@@ -443,6 +447,8 @@ class Picture:
 
 
 def _buffer_look(delivery: Delivery, log: WorkerLog) -> str:
+    if delivery.skipped:
+        return "skipped"
     if delivery.result == Kind.FINISHED or delivery in log.sent:
         return "unacked"
     return "forgotten" if delivery.acked_early or delivery.end else "held"
@@ -465,6 +471,7 @@ def _unobserved(load: Load) -> WorkerRow:
         waiting=load.unacknowledged,
         buffer=[],
         finished=load.acknowledged,
+        skipped=0,
         word="acknowledged",
         tray=[],
         acks=load.acknowledged,

@@ -7,7 +7,7 @@ import re
 from bisect import bisect_right
 from itertools import islice
 
-from labkit.ledger import Delivery, Event, Kind, Ledger, TaskStates
+from labkit.ledger import Delivery, Event, Kind, Ledger, TaskStates, WorkerRecord
 from labkit.ledger.event_log import Columns
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.interventions import RELEVANT_KINDS, Intervention, interventions
@@ -202,6 +202,13 @@ class RunState(TaskStates):
         return bool(self.state) and not any(self.state.count(place) for place in (WAITING, IN_FLIGHT))
 
     # --- for the picture ---------------------------------------------------------------------
+
+    def skips(self, worker: WorkerRecord) -> int:
+        """Return how many of a worker's finished deliveries it seems to have skipped, acknowledged or not."""
+        if not worker.probed:
+            return 0
+        log = self.logs[self.workers.index(worker)]
+        return len(log.skipped_tasks) + sum(delivery.skipped for delivery in worker.held.values())
 
     def cost(self, t: int) -> float | None:
         """Return the cost of the task in dots, or None if it is not known."""

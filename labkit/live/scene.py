@@ -19,6 +19,21 @@ class Token(NamedTuple):
     group: int = 0  # the color of its class or customer, from 1; 0 for none
 
 
+class Totals(NamedTuple):
+    """The running totals. The browser fills in the numbers itself while tasks are still moving."""
+
+    template: str  # with "{done}", "{ready}" and "{held}"
+    done: int
+    ready: int
+    held: int
+
+    def __str__(self) -> str:
+        # Not ``format``, because a worker's name may contain braces.
+        text = self.template.replace("{done}", f"{self.done:,}", 1)
+        text = text.replace("{ready}", f"{self.ready:,}", 1)
+        return text.replace("{held}", f"{self.held:,} with workers", 1)
+
+
 class QueueRow(TypedDict):
     """A queue and the first of the ``count`` tasks that are ready in it, and of the ``unacked`` ones that it keeps."""
 
@@ -75,6 +90,7 @@ class WorkerRow(TypedDict):
     waiting: int
     buffer: list[Token]
     finished: int
+    skipped: int  # how many of the finished tasks it seems to have skipped
     word: str  # what is known about the finished tasks: "done", "acknowledged" or "handed over"
     tray: list[Token]
     acks: int

@@ -32,6 +32,11 @@ def scene_text(scene: Scene) -> str:
         lines.append(_line(worker["name"], worker["status"], _work(worker, scene["final"])))
         if (pool := worker["pool"]) and pool["busy"] and pool["slots"]:
             lines.append(_line("", "", _running(pool)))
+        if worker["skipped"]:
+            skipped = [
+                token for token in worker["tray"] + worker["buffer"] if token.look.startswith("skipped")
+            ]
+            lines.append(_line("", "", f"{worker['skipped']} skipped: {_labels(skipped, worker['skipped'])}"))
     if scene["moreWorkers"]:
         lines.append(f"and {plural(scene['moreWorkers'], 'more worker')}")
     for group in scene["bins"]:
@@ -100,11 +105,12 @@ def _running(pool: Pool) -> str:
 
 
 def _work(worker: WorkerRow, final: bool) -> str:
-    finished = f"{worker['finished']} {worker['word']}"
+    finished = f"{worker['finished'] - worker['skipped']} {worker['word']}"
     pool = worker["pool"]
     is_busy = pool["busy"] > 0 if pool else worker["current"] is not None
     if final and worker["tray"] and not worker["waiting"] and not is_busy:
-        return f"{finished}: {_labels(worker['tray'], worker['finished'])}"
+        done = [token for token in worker["tray"] if not token.look.startswith("skipped")]
+        return f"{finished}: {_labels(done, worker['finished'] - worker['skipped'])}".removesuffix(": ")
     current = ""
     if pool:
         current = f"{pool['busy']} of {pool['size']} busy"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -61,6 +62,15 @@ class TaskLocations:
         if all(record.name in self.sightings.observed for record in workers):
             return Evidence.WORK.value
         return done_or_acknowledged(workers) if worker is None else worker.evidence.value
+
+    def only_skipped(self) -> int:
+        """Return the number of tasks that count as done, although nobody seems to have done their work."""
+        logs = self._state.logs
+        skips = Counter(task for log in logs for task in log.skipped_tasks)
+        if not skips:
+            return 0
+        finishes = Counter(task for log in logs for task in log.finished_tasks)
+        return sum(self.tally.places[task] == DONE and finishes[task] == skips[task] for task in skips)
 
     def _work_is_seen(self, worker: WorkerRecord, log: WorkerLog) -> bool:
         if not worker.work_hidden:

@@ -28,6 +28,7 @@ class WorkerLog:
     def __init__(self) -> None:
         self.finished: deque[Delivery] = deque(maxlen=MAX_FINISHED)  # done, acknowledged or handed over
         self.finished_tasks = array("i")  # the numbers of all of them
+        self.skipped_tasks: list[int] = []  # those of them whose work the program seems to have skipped
         self.nacks = 0
         self.expected: list[Delivery] = []  # everything that was delivered to its program
         self.started: dict[Delivery, float] = {}  # when the program said so
@@ -43,6 +44,8 @@ class WorkerLog:
         ):
             self.finished.append(delivery)
             self.finished_tasks.append(delivery.task)
+            if delivery.skipped:
+                self.skipped_tasks.append(delivery.task)
         elif delivery.end in _NACKS:
             self.nacks += 1
 

@@ -10,6 +10,7 @@ from support.simulated_runs import scripted, workload
 from labkit.ledger import Kind, Ledger
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
+from labkit.live.scene_text import scene_text
 from labkit.results import Run
 
 pytestmark = pytest.mark.quick
@@ -59,3 +60,25 @@ def test_a_restart_after_the_last_task_does_not_count_as_time_spent_on_the_tasks
     state = RunState(run.ledger)
     state.read()
     assert re.findall(r"[\d.]+ s", last_caption(state)) == ["2.0 s"]
+
+
+@pytest.mark.parametrize(
+    ("mode", "steps", "ready", "unacked"),
+    [
+        ("manual", [Kind.STARTED], 0, 1),
+        ("manual", [Kind.STARTED, Kind.FINISHED], 0, 1),
+        ("manual", [Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED], 0, 0),
+        ("manual", [Kind.ACKNOWLEDGED, Kind.STARTED], 0, 0),
+        ("manual", [Kind.STARTED, Kind.REQUEUED], 1, 0),
+        ("automatic", [Kind.STARTED], 0, 0),
+    ],
+)
+def test_the_queue_keeps_a_copy_only_until_the_worker_answers(mode, steps, ready, unacked):
+    events = [(0, Kind.CONNECTED, None, "Ada", mode), (0, Kind.PUBLISHED, "1", None, None)]
+    events += [(1, kind, "1", "Ada", None) for kind in (Kind.DELIVERED, *steps)]
+    state = RunState(Ledger.from_events(events))
+    state.read()
+    scene = Picture(state, now=1).scene()
+    (queue,) = scene["queues"]
+    assert (queue["count"], queue["unacked"], len(queue["outlines"])) == (ready, unacked, unacked)
+    assert scene_text(scene).count("1 unacked") == unacked

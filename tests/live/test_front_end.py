@@ -240,3 +240,49 @@ def test_a_live_view_can_be_paused_and_rewound_while_the_run_goes_on(page, run):
     assert page.get_by_role("button", name="Kill Ada").count() == 0, "there is no killing in the past"
     page.get_by_role("button", name="Go live").click()
     until(lambda: "Ada crashed" in page.inner_text(".lk-caption"), "the newest scene")
+
+
+@pytest.mark.parametrize("redelivered_at", [3, 3.1])
+def test_an_outline_fills_in_after_a_crash_even_if_the_task_is_redelivered_immediately(page, redelivered_at):
+    events = [(0, Kind.CONNECTED, None, name, "manual") for name in ("Ada", "Ben")]
+    events += [(0, Kind.PUBLISHED, "1", None, None), (0, Kind.DELIVERED, "1", "Ben", None)]
+    events += [(3, Kind.CRASHED, None, "Ben", None), (redelivered_at, Kind.REDELIVERED, "1", "Ada", None)]
+    events += [(6, kind, "1", "Ada", None) for kind in (Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED)]
+    page.set_content(player_html(scenes_of(Run("crash", Ledger.from_events(events)))))
+    for seconds, outlines, ready in ((2, 1, 0), (3.05, 0, 1), (3.5, 0, 1), (5, 1, 0), (7, 0, 0)):
+        scrub(page, seconds)
+        assert page.locator(".lk-outline.kept").count() == outlines
+        assert is_inside(task(page, 1), page.locator(".lk-queue")) == ready
+        assert f"{ready} ready" in page.inner_text(".lk-stage")
+
+
+def test_a_task_that_takes_no_time_counts_as_done_only_when_it_has_arrived(page):
+    events = [(0, Kind.CONNECTED, None, "Ada", "manual"), (0, Kind.PUBLISHED, "1", None, None)]
+    events += [
+        (0, kind, "1", "Ada", None)
+        for kind in (Kind.DELIVERED, Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED)
+    ]
+    page.set_content(player_html(scenes_of(Run("instant", Ledger.from_events(events)))))
+    scrub(page, 0.4)
+    assert page.inner_text(".lk-label.finished") == "0 done"
+    assert page.inner_text(".lk-caption span").startswith("0 of 1 ")
+    scrub(page, 1.2)
+    assert page.inner_text(".lk-label.finished") == "1 done"
+
+
+def test_output_follows_the_replay_as_text_and_says_how_many_lines_are_left_out(page, run):
+    lines = [f"<b>{number}</b>" for number in range(12)]
+    first, *later = scenes_of(run)
+    first["output"] = [{"name": "Ada", "pid": 1, "before": 0, "lines": lines[:2]}]
+    for scene in later:
+        scene["output"] = [{"name": "Ada", "pid": 1, "before": 7, "lines": lines[7:]}]
+    page.set_content(player_html([first, *later]))
+    shown = page.locator(".lk-printed div")
+    scrub(page, 4)
+    assert shown.all_inner_texts() == lines[-3:]
+    page.get_by_role("button", name="Expand").click()
+    scrub(page, 4)
+    assert shown.all_inner_texts() == [*lines[:2], "5 lines left out", *lines[7:]]
+    scrub(page, 1)
+    assert shown.all_inner_texts() == lines[:2]
+    assert page.locator(".lk-live").bounding_box()["height"] <= 360

@@ -6,11 +6,13 @@ from support.live_frames import Replay, bins, labels, workers
 from support.waiting import until
 
 from labkit import live, tasks
-from labkit.ledger import Delivery
+from labkit.ledger import Delivery, Kind, Ledger
+from labkit.ledger.events import RETURNED_AT_ONCE
 from labkit.live.html_player import scenes_of
 from labkit.live.lab_observer import LabObserver
 from labkit.live.observations import Report, observations_of
 from labkit.live.worker_log import WorkerLog
+from labkit.results import Run
 
 TIMEOUT = 60  # seconds, generous for a busy machine
 WORKER = """
@@ -73,11 +75,51 @@ def test_a_crash_loses_a_programs_tasks_with_auto_ack_and_returns_them_without(
 
         until(ada_is_stuck, "Ada to work on email 2, with email 3 in her buffer")
         assert workers(view.scene)["Ada"]["buffer"][0].cost == 3
+        assert labels(view.scene["queues"][0]["outlines"]) == queued
         ada.kill()
         until(lambda: workers(view.scene)["Ada"]["status"] == "crashed", "the crash to be shown")
     assert bins(view.scene) == lost
+    assert view.scene["queues"][0]["unacked"] == 0
     assert labels(view.scene["queues"][0]["tokens"]) == queued
     assert view.scene["caption"] == f"After the lab killed Ada, 1 of 3 tasks was done and {ending}."
+
+
+def test_a_programs_output_is_shown_live_but_never_saved_or_exported(lab, tmp_path):
+    path = tmp_path / "chatty.py"
+    path.write_text("import os; print('hush' * 2, os.environ['AMQP_URL']); input()", encoding="utf-8")
+    with live.Watch(lab, screen=Replay()) as view:
+        lab.workers(1, lab.queue("emails"))
+        lab.program(path, names=["Ada"])
+        until(lambda: "@" in str(view.scene["output"]), "Ada's line in the picture")
+        run = lab.run(tasks.equal(1), "emails")
+    (line,) = view.scene["output"][0]["lines"]
+    assert line.startswith("hushhush amqp") and ":***@" in line
+    run.save(tmp_path / "run.jsonl")
+    assert "hushhush" not in (tmp_path / "run.jsonl").read_text(encoding="utf-8") + str(scenes_of(run))
+
+
+def test_tasks_that_a_program_skips_are_not_drawn_or_counted_as_done(lab, start_ada):
+    lab.queue("emails")
+    start_ada("manual")
+    publish(lab, "emails", ["email 1", "email 2"])
+    recorded = lab.finish(timeout=TIMEOUT).ledger
+    # The lab recognizes a skip by its duration, which a test can't rely on.
+    last = list(recorded.events({Kind.FINISHED}))[-1]
+    ledger = Ledger.from_events(
+        (
+            event.time,
+            event.kind,
+            event.task_id,
+            event.worker,
+            RETURNED_AT_ONCE if event == last else event.note,
+            event.delivery,
+        )
+        for event in recorded.events()
+    )
+    scene = scenes_of(Run("skips", ledger))[-1]
+    assert [token.look for token in workers(scene)["Ada"]["tray"]] == ["done", "skipped"]
+    assert workers(scene)["Ada"]["skipped"] == 1
+    assert scene["caption"].startswith("1 of 2 ") and scene["say"].startswith("1 of 2 ")
 
 
 def test_a_program_with_other_words_for_its_work_is_not_said_to_have_lost_anything():

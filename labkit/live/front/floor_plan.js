@@ -4,6 +4,7 @@ import { clamp } from "./dom.js";
 import { hasPools } from "./slot_grid.js";
 
 export const NARROW_BELOW = 620;  // px; a narrow picture has the queue above the workers
+export const ROOMY_CARD = 46;     // px of height from which a card has a line of its own for the worker's name
 const WIDE_HEIGHT = 216;
 const NARROW_HEIGHT = 264;
 const LABEL_HEIGHT = 19;
@@ -12,6 +13,8 @@ const TUBE_LEFT = 100;
 const BIN_HEIGHT = 48;
 const QUEUE_BAND = 56;
 const ROOMY_PITCH = 54;
+const STATUS_AND_BUTTON = 100;
+const MAX_CARD_SHARE = 0.7;  // of the workers' area, up to which a card grows to fit its header
 const MIN_ROW_HEIGHT = 19;
 const MAX_WORKER_ROWS = 8;
 
@@ -62,9 +65,15 @@ export function middle(rectangles) {
   return (rectangles[0].y + rectangles.at(-1).y + rectangles.at(-1).h) / 2;
 }
 
+// Return roughly the px that a card needs for the worker's name, setting and status. Until the cards shrink at the end,
+// that includes a Kill button, and doesn't change with the status.
+function headerWidth({ name, setting, status }, smallCards) {
+  return 28 + 9.5 * name.length + 6.2 * setting.length + (smallCards ? 8.6 * status.length : STATUS_AND_BUTTON);
+}
+
 // A card and a tray for each worker. Many workers get small cards in several columns, and no trays.
 // A card with a pool may be taller, for several rows of slots.
-function desks(scene, area, cardShare) {
+function desks(scene, area, cardShare, smallCards) {
   const count = scene.workers.length;
   const rows = clamp(Math.floor(area.h / MIN_ROW_HEIGHT), 1, MAX_WORKER_ROWS);
   const columns = Math.ceil(count / rows);
@@ -73,6 +82,8 @@ function desks(scene, area, cardShare) {
   // Lifted, if there is room, so that the tasks and not the cards are level with the queue
   const top = area.y + Math.max(0, (area.h - pitch * perColumn) / 2 - LABEL_HEIGHT / 2);
   const gap = pitch >= 60 ? 8 : 3;
+  const headers = pitch - gap >= ROOMY_CARD ? scene.workers.map((worker) => headerWidth(worker, smallCards)) : [];
+  const cardWidth = Math.round(clamp(Math.max(0, ...headers), area.w * cardShare, area.w * MAX_CARD_SHARE));
   return Array.from({ length: count }, (_, index) => {
     const y = Math.round(top + (index % perColumn) * pitch + gap / 2);
     const h = Math.round(pitch - gap);
@@ -81,7 +92,7 @@ function desks(scene, area, cardShare) {
       return { card: { x: area.x + Math.floor(index / perColumn) * w, y, w: w - 4, h }, tray: null };
     }
     const cardHeight = Math.min(h, scene.workers[index].pool ? 88 : 64);
-    const card = { x: area.x, y: y + Math.round((h - cardHeight) / 2), w: Math.round(area.w * cardShare), h: cardHeight };
+    const card = { x: area.x, y: y + Math.round((h - cardHeight) / 2), w: cardWidth, h: cardHeight };
     const trayHeight = (count === 1 ? area.y + area.h : y + h) - card.y;
     return { card, tray: { x: card.x + card.w + 12, y: card.y, w: area.w - card.w - 12, h: trayHeight } };
   });
@@ -106,7 +117,7 @@ function widePlan(scene, width, smallCards) {
     producer: { x: 19, y: middle(queues) - 23, w: 46, h: 46 },
     queues,
     workerArea: queuesOnly(scene) ? null : workerArea,
-    desks: desks(scene, workerArea, smallCards ? 0.34 : hasPools(scene) ? 0.7 : 0.57),
+    desks: desks(scene, workerArea, smallCards ? 0.34 : hasPools(scene) ? 0.7 : 0.57, smallCards),
     binArea: { x: 0, y: WIDE_HEIGHT - BIN_HEIGHT - 2, w: TUBE_LEFT + tubeWidth, h: BIN_HEIGHT },
     key: single ? { x: TUBE_LEFT, y: queues[0].y + queues[0].h + 3, w: tubeWidth + 20, h: 30 } : { x: 0, y: 0, w: TUBE_LEFT - 6, h: 42 },
     hint: single ? { x: 0, y: 2, w: left - 30, h: 34 } : null,
@@ -126,7 +137,7 @@ function narrowPlan(scene, width, smallCards, height) {
     producer: { x: 12, y: middle(queues) - 17, w: 34, h: 34 },
     queues,
     workerArea: queuesOnly(scene) ? null : workerArea,
-    desks: desks(scene, workerArea, smallCards ? 0.38 : hasPools(scene) ? 0.74 : 0.63),
+    desks: desks(scene, workerArea, smallCards ? 0.38 : hasPools(scene) ? 0.74 : 0.63, smallCards),
     binArea: { x: 0, y: bottom + 3, w: width, h: BIN_HEIGHT },
     hint: null,
     wire: (tube, entry) => [

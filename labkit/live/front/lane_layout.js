@@ -144,7 +144,7 @@ export class LaneLayout extends Layout {
     this.part(`worker ${name}`, `lk-worker ${state}`, card);
     const label = { x: card.x + 4, y: centerOf(card).y - 7.5, w: nameWidth - 4, h: 15 };
     if (tray) this.part(`name ${name}`, `lk-label name ${state}`, label, name);
-    else this.part(`name ${name}`, `lk-label ${state}`, label, name.split(/[- ]/).at(-1), "", nameWidth < 44 ? "" : `✓${worker.finished}`);
+    else this.part(`name ${name}`, `lk-label ${state}`, label, name.split(/[- ]/).at(-1), "", nameWidth < 44 ? "" : `✓${worker.finished - worker.skipped}`);
     if (grid) this.addPool(worker, grid, Boolean(tray));
     else this.addSlot(worker, slot, buffer);
     // A short task can be over before it has traveled here, so the slot itself shows that the worker is busy.
@@ -171,7 +171,7 @@ export class LaneLayout extends Layout {
     if (!tray) return;
     const countWidth = this.plan.trayScale.tasks < 100 ? COUNT_WIDTH : COUNT_WIDTH + 8;
     const label = { x: tray.x, y: centerOf(tray).y - 7.5, w: countWidth + 6, h: 15 };
-    this.part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished}`);
+    this.part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished - worker.skipped}`);
     const room = inset({ ...tray, x: tray.x + countWidth, w: tray.w - countWidth }, 0, Math.max(1, (tray.h - 20) / 2));
     const oneByOne = this.plan.wide && !this.plan.bare && worker.tray.length === worker.finished;
     const boxes = oneByOne ? this.lineUpFinished(worker, room) : this.addFinishedStrip(worker, room);

@@ -1,17 +1,16 @@
 // Turn a scene into rectangles: `parts` (frames and labels), `tasks`, and the `wires` that tasks travel along.
 import { clamp } from "./dom.js";
-import { curve, floorPlan } from "./floor_plan.js";
+import { ROOMY_CARD, curve, floorPlan } from "./floor_plan.js";
 import { outlineKey } from "./outline_motion.js";
 import { MAX_TASK_WIDTH, lineUp, stack, taskWidth } from "./packing.js";
 import { fitsText, holdsLabel, slotGrid } from "./slot_grid.js";
 
-const ROOMY_CARD = 46;  // px of height from which a card has a line of its own for the worker's name
 const SLOT_WIDTH = 22;
 const BUFFER_LABEL_WIDTH = 44;
 export const POOL_GAP = 9;  // px between a pool and its buffer
 const POOL_SHARE = 0.62;  // of the room for tasks on a card, at most
 const OUTLINE_SHARE = 0.55;  // of a queue that outlines may take up when the ready tasks need the room too
-const KEYED_TUBE = 340;      // px from which a queue's label has room to explain the outlines
+const SLIM_OUTLINE = 16;     // px for one digit, where room is short
 const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
 const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting"];
 
@@ -54,7 +53,7 @@ export function layOut(scene, width, height = null) {
 }
 
 export class Layout {
-  parts = new Map();  // by key: { look, x, y, w, h, texts }
+  parts = new Map();  // by key: { look, x, y, w, h, texts }; `countText(lag)` replaces the last text in each frame
   tasks = new Map();  // by key: a token with its rectangle, its `zone`, and its `queue` or `worker`
   outlines = new Map();  // the same for the unacknowledged messages that the queues keep
   wires = [];         // { points, look }
@@ -142,7 +141,7 @@ export class Layout {
     const readyWidth = queue.tokens.reduce((sum, token) => sum + this.widthOf(toToken(token), 0.5) + 3, 0);
     const w = Math.max(room.w * OUTLINE_SHARE, room.w - readyWidth);
     const countWidth = Math.min(w, 12 + 8 * String(queue.unacked).length);
-    const widthOf = (token, squeeze) => this.widthOf(token, 0) - (squeeze || token.label.length > 1 || this.plan.bare ? 0 : 4);
+    const widthOf = (token, squeeze) => Math.min(this.widthOf(token, 0), squeeze || token.label.length > 1 ? Infinity : SLIM_OUTLINE);
     const line = lineUp(queue.outlines.map(toToken), queue.unacked, { ...room, x: room.x + room.w - w, w }, { widthOf, final: true, reserve: countWidth + 3 });
     for (const box of line.boxes) this.outlines.set(outlineKey(box.task), { ...box, zone: "queue", queue: index });
     let { left } = line;
@@ -174,7 +173,14 @@ export class Layout {
     const status = this.scene.down ? down : queue.gone ? "" : queueCounts(queue);
     // Next to workers there is only room for the name.
     let note = workerArea ? (queue.name && "queue") : narrow ? queue.note.replace(" messages", "") : queue.note;
-    if (queue.unacked) note = narrow && tube.w >= KEYED_TUBE ? "outline: RabbitMQ's copy" : "";
+    if (queue.unacked && !state) {
+      const spare = tube.w - 8 * queue.name.length - 7 * status.length - 12;
+      note = [narrow && "outline: RabbitMQ's copy", note].find((text) => text && 6.6 * text.length <= spare) ?? "";
+      label.countText = ({ refilled }) => {
+        const count = refilled.filter((outline) => outline.queue === index).length;
+        return queueCounts({ count: queue.count + count, unacked: queue.unacked - count });
+      };
+    }
     this.part(`queue name ${index}`, `lk-label ${state}`, label, queue.name || "Queue", note, status);
     if (workerArea && queue.note && !narrow && this.scene.queues.length === 1) {
       this.part("queue note", "lk-count", { ...tube, y: tube.y + tube.h + 2, h: 18 }, queue.note);
@@ -218,7 +224,7 @@ export class Layout {
       this.part(`name ${name}`, `lk-label ${state} header${worker.status === "reconnecting" ? " recovering" : ""}`, header, name, worker.setting, statusText(worker));
     } else {
       const short = nameWidth < 60 && !tray ? name.split(/[- ]/).at(-1) : name;
-      const count = tray || nameWidth < 60 ? "" : `✓${worker.finished}`;
+      const count = tray || nameWidth < 60 ? "" : `✓${worker.finished - worker.skipped}`;
       this.part(`name ${name}`, `lk-label ${state}`, { x: card.x + 5, y: centerOf(card).y - 9, w: nameWidth - 5, h: 18 }, short, "", count);
       if (state && tray && !worker.waiting) this.part(`status ${name}`, `lk-more ${state}`, buffer, worker.status);
     }
@@ -294,13 +300,18 @@ export class Layout {
 
   addTray(worker, tray) {
     if (!tray) return;
+    // A task counts once it has reached the tray.
+    const done = (arriving) => worker.finished - worker.skipped - arriving.filter((task) => task.worker === worker.name).length;
     let room;
     if (tray.h >= ROOMY_CARD) {
-      this.part(`tray ${worker.name}`, "lk-label finished", { ...tray, y: tray.y + 3, h: 18 }, `${worker.finished} ${worker.word}`);
+      const skipped = worker.skipped ? `, ${worker.skipped} skipped` : "";
+      const countText = ({ arriving }) => `${done(arriving)} ${worker.word}${skipped}`;
+      this.part(`tray ${worker.name}`, "lk-label finished", { ...tray, y: tray.y + 3, h: 18, countText }, "");
       room = { ...tray, y: tray.y + 22, h: tray.h - 22 };
     } else {
       const label = { x: tray.x - 6, y: centerOf(tray).y - 9, w: 46, h: 18 };
-      this.part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished}`);
+      const countText = ({ arriving }) => `${worker.word === "handed over" ? "→" : "✓"}${done(arriving)}`;
+      this.part(`tray ${worker.name}`, "lk-label finished", { ...label, countText }, "");
       room = inset({ ...tray, x: tray.x + 36, w: tray.w - 36 }, 0, tray.h > 43 ? 0 : Math.max(1, (tray.h - 22) / 2));
     }
     const most = Math.max(...this.scene.workers.map((other) => other.tray.length));

@@ -233,7 +233,7 @@ export class Motion {
   }
 
   // Return the layout of the scene at `index`, how far each moving task is from its place, the acks in flight,
-  // and the outlines, including those that an ack is about to remove.
+  // the outlines, including those that an ack is about to remove, and the tasks that `lag` behind the scene's counts.
   frame(scenes, index, position, animated) {
     const { take } = scenes[index];
     const offsets = new Map();
@@ -266,8 +266,19 @@ export class Motion {
       }
     }
     hideOvertakers(layout, offsets);
-    return { layout, offsets, answers, outlines };
+    return { layout, offsets, answers, outlines, lag: lagOf(layout, offsets) };
   }
+}
+
+// Return the finished tasks that are still `arriving` at their trays, and the redelivered ones that are still shown as
+// `refilled`. Without `totals`, the caption can't wait for them, so the other counts don't either.
+function lagOf({ scene, tasks, outlines }, offsets) {
+  if (!scene.totals) return { arriving: [], refilled: [] };
+  const select = (boxes, test) => [...boxes].filter(([key, box]) => test(box, offsets.get(key))).map(([, box]) => box);
+  return {
+    arriving: select(tasks, (task, offset) => task.look.startsWith("done") && offset?.changesZone),
+    refilled: select(outlines, (_, offset) => offset?.look?.startsWith("ready")),
+  };
 }
 
 // A task at the back of a buffer can be in place while those ahead of it are still traveling. It appears after them.
@@ -295,6 +306,7 @@ function addOffset(offsets, { key, from, to, path, seconds, delay, travels }, ag
   offset.w += (from.w - to.w) * (1 - ease(share));
   offset.h += (from.h - to.h) * (1 - ease(share));
   offset.travels ||= travels;
+  offset.changesZone ||= from.zone !== to.zone;
   if (from.unseen) offset.opacity = Math.min(offset.opacity, from.w ? share * 6 : share ** 2);
   // A task takes on the look of its new place when it gets there. Older moves come later, and win.
   if (share === 0 && from.look) offset.look = from.look;

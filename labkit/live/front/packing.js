@@ -23,7 +23,7 @@ function rowWidth(widths) {
 export function lineUp(tokens, count, room, { widthOf, final, reserve = MORE_WIDTH }) {
   let widths = [];
   // In the result, it matters more which tasks are there than what they cost.
-  for (const squeeze of final ? [1, 0.75, 0.5, 0] : [1, 0.75, 0.5]) {
+  for (const squeeze of final ? [1, 0.75, 0.5, 0] : [1, 0.75, 0.5, 0.3]) {
     widths = tokens.map((token) => widthOf(token, squeeze));
     if (rowWidth(widths) <= room.w + TASK_GAP) break;
   }

@@ -20,6 +20,19 @@ const MIN_WIDTH = 320;           // px; below that, the picture is scaled down
 const RACE_FRAME_TIMES = { following: 45, playing: 28 };
 const ANNOUNCE_INTERVAL = 4000;  // ms between two sentences for a screen reader
 
+// Return the scene's caption, or its totals as the moving tasks show them.
+function captionOf(scene, { arriving, refilled }) {
+  const moving = new Set(arriving.filter(({ look }) => !look.includes("copy")).map(({ task }) => task));
+  if (!moving.size && !refilled.length) return scene.caption;
+  const [template, done, ready, held] = scene.totals;
+  const finishing = Math.min(done, moving.size);
+  const format = (count) => count.toLocaleString("en-US");
+  return template
+    .replace("{done}", format(done - finishing))
+    .replace("{ready}", format(ready + refilled.length))
+    .replace("{held}", `${format(held - refilled.length)} with workers${finishing ? `, ${finishing} finishing` : ""}`);
+}
+
 export class Picture {
   playhead = new Playhead();
   #motion = null;
@@ -142,20 +155,22 @@ export class Picture {
     const animated = !this.#reducedMotion.matches;
     this.#showKindOf(scene);
     let layout = scene;
+    let { caption } = scene;
     if (this.#isRace) {
       this.#board.draw(playhead, index, animated);
     } else {
       const frame = this.#motion.frame(playhead.scenes, index, playhead.position, animated && !playhead.resting);
       this.stage.draw(frame, animated && scene.running ? age : 0);
       layout = frame.layout;
+      caption = captionOf(scene, frame.lag);
     }
     this.faults.show(playhead.mode === "following" ? layout : null);
     this.output.show(scene, playhead.scenes);
     this.controls.show(scene, scene.now + (scene.running ? age : 0));
     setText(this.title, scene.title || (playhead.newest.take ? `Run ${scene.take + 1}` : ""));
-    setText(this.sentence, scene.caption);
+    setText(this.sentence, caption);
     this.caption.title = [scene.caption, scene.metrics].filter(Boolean).join("\n");
-    this.caption.classList.toggle("result", scene.final && !this.#isRace);
+    this.caption.classList.toggle("result", scene.final && caption === scene.caption && !this.#isRace);
     this.#announce(scene);
     if (playhead.resting && !this.#wasResting) this.root.dispatchEvent(new Event("lk-end", { bubbles: true }));
     this.#wasResting = playhead.resting;

@@ -79,7 +79,7 @@ export class ProgramOutput {
     const total = printed.before + printed.lines.length;
     const rows = this.#expanded ? transcript(printed, scenes) : printed.lines.slice(-FOLDED_LINES).map((line) => ({ text: line }));
     let note = total ? `printed ${counted(total, "line")}` : "has printed nothing";
-    if (!this.#expanded && rows.length < total) note += rows.length ? `, last ${rows.length} shown` : ", not shown";
+    if (!this.#expanded && rows.length < total) note = `output, last ${rows.length} of ${counted(total, "line")}`;
     setText(header.firstChild, printed.name);
     setText(header.lastChild, note);
     setAttribute(text, "aria-label", `Output of ${printed.name}`);

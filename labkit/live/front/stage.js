@@ -15,6 +15,7 @@ const TASK_STATES = {
   work: "in progress",
   unacked: "done but not acknowledged",
   done: "finished",
+  skipped: "apparently skipped",
   handed: "delivered with auto-ack, outcome unknown",
   lost: "lost",
   rejected: "rejected",
@@ -84,9 +85,12 @@ export class Stage {
   }
 
   // `age` is the time since the scene began, in seconds.
-  draw({ layout, offsets, answers, outlines }, age) {
+  draw({ layout, offsets, answers, outlines, lag }, age) {
     if (layout !== this.#layout) this.#drawScene(layout);
     this.#layout = layout;
+    for (const [key, { countText }] of layout.parts) {
+      if (countText) setText(this.#parts.get(key).lastChild, countText(lag));
+    }
     for (const [key, task] of layout.tasks) this.#place(this.#tasks.get(key), task, offsets.get(key), age);
     reconcile(this.outlineLayer, this.#outlines, outlines, (parent) => add(parent, "div"), (element, outline, key) => {
       setText(element, outline.label);
