@@ -174,7 +174,7 @@ export class Layout {
     // Next to workers there is only room for the name.
     let note = workerArea ? (queue.name && "queue") : narrow ? queue.note.replace(" messages", "") : queue.note;
     if (queue.unacked && !state) {
-      const spare = tube.w - 8 * queue.name.length - 7 * status.length - 12;
+      const spare = tube.w - 8 * queue.name.length - 7 * status.length - 20;
       note = [narrow && "outline: RabbitMQ's copy", note].find((text) => text && 6.6 * text.length <= spare) ?? "";
       label.countText = ({ refilled }) => {
         const count = refilled.filter((outline) => outline.queue === index).length;

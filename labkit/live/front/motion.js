@@ -137,8 +137,12 @@ function waitForArrivals(moves, arrivals, answers, pause) {
     if (isWithinQueue(move)) move.delay = Math.max(move.delay, pause);
     const madeRoom = move.travels && answers.some((answer) => answer.worker === move.to.worker);
     const arrival = move.refills ? 0 : arrivals.get(move.key) ?? 0;
-    // A task that is requeued faster than it can travel would otherwise never be seen to leave the queue.
-    move.loops = move.refills && move.travels && move.to.deliveries > 2 && arrivals.get(move.key) > 0;
+    // A task that is requeued faster than it can travel keeps traveling. Otherwise, it would always look ready.
+    if (move.refills && move.to.deliveries > 2 && arrivals.get(move.key) > 0) {
+      move.delay = 0;
+      move.loops = move.travels;
+      continue;
+    }
     const wait = Math.max(arrival, move.delay + (madeRoom && move.from.zone === "queue" ? ACK_LEAD : 0));
     move.delay = Math.min(wait, MAX_MOVE - move.seconds);
   }
@@ -248,8 +252,7 @@ export class Motion {
       const change = this.#change(scenes, at);
       for (const move of change.moves) {
         if (restarted.has(move.key)) continue;
-        const length = move.delay + move.seconds;
-        addOffset(offsets, move, move.loops && age < length ? (position * tempo) % length : age);
+        addOffset(offsets, move, move.loops && age < move.seconds ? (position * tempo) % move.seconds : age);
         if (move.refills) restarted.add(move.key);
         // An outline takes over the place of its task, which may still be moving up.
         if (isWithinQueue(move) && move.key === String(move.to.task)) {
