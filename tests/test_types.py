@@ -8,7 +8,7 @@ import subprocess
 
 import nbformat
 import pytest
-from support.lessons import LESSONS
+from support.lessons import NUMBERED
 from support.releases import RELEASES, ROOT, WRITES, code_cells, lessons, released
 
 from labkit.compat import renamed
@@ -56,7 +56,7 @@ def sources():
     calls = [f"charts.{chart}({{}})" for chart in CHARTS_OF_RUNS]
     found["valid_charts"] = [SET_UP, *(call.format(runs) for call in calls for runs in CHART_ARGUMENTS)]
     found["invalid_charts"] = [SET_UP, *(call.format("'nonsense'") for call in calls)]
-    for path in LESSONS:
+    for path in NUMBERED:
         cells = nbformat.read(path, as_version=4).cells
         found[f"today_{path.stem}"] = [each.source for each in cells if each.cell_type == "code"]
     for commit in RELEASES:

@@ -1,4 +1,4 @@
-"""The exercises of lessons 00 to 05b accept their own solutions, on a real broker."""
+"""The exercises of lessons 00 to 05c accept their own solutions, on a real broker."""
 
 import pytest
 from support.machine_load import assert_right
@@ -13,11 +13,22 @@ from labkit.exercises import (
     lesson_04,
     lesson_05,
     lesson_05b,
+    lesson_05c,
 )
 
 pytestmark = pytest.mark.quick
 
-LESSONS = (lesson_00, lesson_01, lesson_02, lesson_03, lesson_03b, lesson_04, lesson_05, lesson_05b)
+LESSONS = (
+    lesson_00,
+    lesson_01,
+    lesson_02,
+    lesson_03,
+    lesson_03b,
+    lesson_04,
+    lesson_05,
+    lesson_05b,
+    lesson_05c,
+)
 RESTART = (lesson_04.keep, lesson_04.serve)  # their checks restart the broker: see test_outages.py
 ALL = [
     pytest.param(

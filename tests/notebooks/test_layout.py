@@ -10,7 +10,7 @@ from collections import defaultdict
 import nbformat
 import pytest
 from support.kernels import core
-from support.lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
+from support.lessons import FOLDER, LESSONS, NOTEBOOKS, NUMBERED, named, number_of
 
 from labkit.course.originals import as_original
 from labkit.lesson.lesson_file import HEADING, OUTCOME, find_lesson
@@ -38,7 +38,7 @@ def test_every_queue_has_a_name_by_which_the_lab_can_delete_it_after_a_crash(pat
     assert not named_by_hand, "use lab.name(…)"
 
 
-@pytest.mark.parametrize("path", named(LESSONS))
+@pytest.mark.parametrize("path", named(NUMBERED))
 def test_a_durable_queue_that_a_cell_declares_has_an_explicit_type(path):
     for cell in nbformat.read(path, as_version=4).cells:
         for node in ast.walk(tree(cell)) if cell.cell_type == "code" else ():
@@ -81,7 +81,7 @@ def test_a_notebook_is_valid_and_opens_without_a_kernel_to_choose(path):
     assert all(re.fullmatch(r"[a-z0-9-]+", each) for each in ids)
 
 
-@pytest.mark.parametrize("path", named(LESSONS))
+@pytest.mark.parametrize("path", named(NUMBERED))
 def test_a_lesson_can_be_shown_as_slides(path):
     cells = nbformat.read(path, as_version=4).cells
     kinds = [cell.metadata.get("slideshow", {}).get("slide_type") for cell in cells]
@@ -128,7 +128,7 @@ def test_no_cell_ends_with_workers_or_programs_whose_repr_would_be_printed(path)
         assert not re.match(r"lab\.(workers|processes|program|publish)\(", last), last
 
 
-@pytest.mark.parametrize("path", named(LESSONS))
+@pytest.mark.parametrize("path", named(NUMBERED))
 def test_claims_and_outcomes_are_in_folded_cells(path):
     for cell in cells_of(path, "code"):
         if not folded(cell):

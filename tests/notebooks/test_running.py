@@ -16,19 +16,24 @@ from labkit.exercises import on_call
 pytestmark = pytest.mark.realtime
 
 ASSERTIONS = {  # code to run at the end of a cell, by notebook and cell ID
+    "05c_build_the_lab_yourself": {
+        "numbers": "assert sorted(name for _, name in unlimited.done) == ['Ada'] * 8 + ['Ben'] * 8",
+        "compare": "assert max(max(held.values()) for _, _, held in limited.samples) == 1",
+    },
     "ready_for_work": {
         "deploy": "assert ada.exit_code == 0 and [span.worker for span in run.ledger.spans()] == ['Ada']",
         "hang": "assert lab.depth('tasks.failed')[0] == 1",
         "outage": "assert ada.output.count('tasks.retry.5s') == 2 and lab.depth('tasks.failed')[0] == 1",
-    }
+    },
 }
 PRINTED = {
+    "05c_build_the_lab_yourself": {"compare": "image/png", "failure-run": "Threads left over: 0"},
     "ready_for_work": {
         "work": "raise PermanentError",
         "hang-log": "in send_email",
         "config": "inequivalent arg",
         "producer": "there is no queue",
-    }
+    },
 }
 
 

@@ -6,7 +6,10 @@ import pytest
 
 FOLDER = Path(__file__).parents[2] / "notebooks"
 NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))
-LESSONS = [path for path in NOTEBOOKS if path.name[:2].isdigit()]
+NUMBERED = [path for path in NOTEBOOKS if path.name[:2].isdigit()]
+# It builds one program without labkit, so it has no predictions, self-checks or independent sections.
+BUILD_LESSON = FOLDER / "05c_build_the_lab_yourself.ipynb"
+LESSONS = [path for path in NUMBERED if path != BUILD_LESSON]
 
 
 def number_of(path):
