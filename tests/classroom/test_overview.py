@@ -6,7 +6,7 @@ import re
 from labkit.classroom.overview import FILE, PLANS, write_overview, write_plans
 from labkit.setup.lesson_copies import NOTEBOOKS
 
-ROW = re.compile(r"^\| (\S+) \| (\d[\db, ]*) \| (\*.*\*) \| (.*) \|$", re.MULTILINE)
+ROW = re.compile(r"^\| (\S+) \| (\d[\da-z, ]*) \| (\*.*\*|None) \| (.*) \|$", re.MULTILINE)
 ITALIC = re.compile(r"(?<!\*)\*([^*\n]+)\*(?!\*)")
 
 

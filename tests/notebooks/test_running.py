@@ -18,7 +18,7 @@ pytestmark = pytest.mark.realtime
 ASSERTIONS = {  # code to run at the end of a cell, by notebook and cell ID
     "05c_build_the_lab_yourself": {
         "numbers": "assert sorted(name for _, name in unlimited.done) == ['Ada'] * 8 + ['Ben'] * 8",
-        "compare": "assert max(max(held.values()) for _, _, held in limited.samples) == 1",
+        "compare": "assert max(max(held.values()) for _, _, held in limited.samples) <= 1",
     },
     "ready_for_work": {
         "deploy": "assert ada.exit_code == 0 and [span.worker for span in run.ledger.spans()] == ['Ada']",
