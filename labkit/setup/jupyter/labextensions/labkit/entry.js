@@ -4,7 +4,9 @@
   const entry = document.currentScript.src;
   window._JUPYTERLAB ??= {};
   window._JUPYTERLAB.labkit = {
-    init() {},
+    init(sharedModules) {
+      window._JUPYTERLAB.labkit.sharedModules = sharedModules;
+    },
     async get(file) {
       const { default: plugin } = await import(new URL(file, entry));
       return () => ({ __esModule: true, default: plugin });
