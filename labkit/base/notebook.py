@@ -95,7 +95,7 @@ def when_interrupted(callback: Callable[[], None]) -> Callable[[], None]:
             if interrupted(result.error_in_exec):
                 callback()
 
-        _edit_tracebacks(lambda error, lines: [STOPPED] if interrupted(error) else lines)
+        edit_tracebacks(lambda error, lines: [STOPPED] if interrupted(error) else lines)
         get_ipython().events.register("post_run_cell", after)
     return callback
 
@@ -108,10 +108,10 @@ def explain_errors(advice_for: Callable[[BaseException], str]) -> None:
         return [*lines, f"→ {advice}"] if advice else lines
 
     if in_notebook():
-        _edit_tracebacks(with_advice)
+        edit_tracebacks(with_advice)
 
 
-def _edit_tracebacks(edit: Callable[[BaseException, list[str]], list[str]]) -> None:
+def edit_tracebacks(edit: Callable[[BaseException, list[str]], list[str]]) -> None:
     """Pass each error and the lines of its traceback through ``edit`` before the notebook shows them.
 
     This takes a private method of IPython. If that is missing, tracebacks are shown as usual.

@@ -27,6 +27,7 @@ from labkit.lesson.cell_names import names_in
 from labkit.lesson.kept_programs import keep, mention_edits, provide
 from labkit.lesson.lesson_file import SET_UP, Cell, LessonFile, find_lesson
 from labkit.lesson.notebook_paths import VS_CODE_VARIABLE
+from labkit.lesson.restart_button import offer_restarts
 from labkit.live.display import show_players
 from labkit.setup.course_folder import KEEPS
 
@@ -298,6 +299,7 @@ def register() -> None:
         shell.ast_transformers.append(hooks)
         shell.events.register("pre_run_cell", hooks.before)
         shell.events.register("post_run_cell", hooks.after)
+        offer_restarts(shell)
         hooks.catch_up()
 
 

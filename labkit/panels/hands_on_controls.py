@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from labkit.lesson import restart_button
 from labkit.panels import hands_on_news as news
 from labkit.panels.hands_on_setup import BATCHES, LONG, SECONDS_PER_DOT, SHORT, SWITCHES, Edition, Setup
 
@@ -33,7 +34,7 @@ def toolbar(edition: Edition, setup: Setup, *, has_room: bool, can_restart: bool
     actions = [_button(add, "add", "", "Start a worker", available=has_room)]
     if edition.advanced:
         hint = "This affects every notebook that uses this broker" if can_restart else news.NOT_OUR_BROKER
-        actions.append(_button("Restart RabbitMQ", "restart", "", hint, available=can_restart))
+        actions.append(_button(restart_button.LABEL, "restart", "", hint, available=can_restart))
     actions.append(_button("Clear", "clear", "", "Empty the queue and the picture, and keep the settings"))
     rows = [[{"label": "Publish", "look": "primary", "buttons": publish}, {"label": "", "buttons": actions}]]
     if edition.advanced:

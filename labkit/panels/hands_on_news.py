@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from labkit.base.words import plural, prefetch_limit
 from labkit.ledger import Delivery
+from labkit.lesson import restart_button
 from labkit.panels.hands_on_setup import Setup
 from labkit.panels.queue_audit import Survivors
 
@@ -13,7 +14,7 @@ CONNECTING = "Connecting to RabbitMQ…"
 INVITATION = "Publish a task, and watch where it goes."
 ASLEEP = "The panel is off. Click any button to turn it on."
 CLEARED = "You cleared the queue and the picture."
-RESTARTING = "RabbitMQ is restarting…"
+RESTARTING = restart_button.RESTARTING
 DOWN = "The panel can't reach RabbitMQ, and will reconnect when it's back."
 QUEUE_DELETED = "Someone deleted the queue, so the panel declared it again."
 ONLY_DURABLE = "This broker only allows durable queues, so the new queue is durable too."

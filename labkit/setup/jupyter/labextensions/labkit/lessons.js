@@ -19,6 +19,11 @@ export function currentLesson(app) {
   return panel?.hasClass("jp-NotebookPanel") && isLesson(panel.model) ? panel.content : null;
 }
 
+/** Return "down", "restarting" or "up" for a cell that shows labkit/lesson/restart_button.py, or else undefined. */
+export function brokerState(cell) {
+  return cell.node.querySelector("[data-labkit-broker]")?.dataset.labkitBroker;
+}
+
 /** Let any cell be the first to run, as in the lab's own kernels. */
 export function addKernelSetup(app) {
   const execute = app.commands.execute.bind(app.commands);

@@ -1,0 +1,79 @@
+"""Offer to restart RabbitMQ below a cell that failed while the lab's own broker was down."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from labkit.base.log import ignoring
+from labkit.base.notebook import edit_tracebacks, interrupted, show_widget
+from labkit.base.notebook_server import missing_widgets
+from labkit.errors import BrokerDownError, LabError, ManagementError
+from labkit.lab import Lab, open_labs
+from labkit.lesson.cards import card, html_lines
+
+LABEL = "Restart RabbitMQ"
+RESTARTING = "RabbitMQ is restarting…"
+DOWN = "RabbitMQ isn't running."
+BACK = "RabbitMQ is back. Run this cell again, or start from the cell where its experiment begins."
+
+
+class RestartButton:
+    """A button with a status line, as a ``widget``. The slide show reads its state from ``data-labkit-broker``."""
+
+    def __init__(self, lab: Lab) -> None:
+        import ipywidgets
+
+        self._lab = lab
+        self._status = ipywidgets.HTML()
+        layout = {"width": "max-content", "height": "auto", "padding": ".3em 1em"}
+        self._button = ipywidgets.Button(description=LABEL, button_style="primary", layout=layout)
+        self._button.on_click(lambda _: self._restart())
+        self.widget = ipywidgets.VBox([self._status, self._button])
+        self._show("down", DOWN)
+
+    def _show(self, state: str, text: str) -> None:
+        self._button.disabled = state != "down"
+        markup = card("right" if state == "up" else "hint", "", html_lines(text))
+        self._status.value = f'<div data-labkit-broker="{state}">{markup}</div>'
+
+    def _restart(self) -> None:
+        self._show("restarting", RESTARTING)
+        try:
+            # If the broker has come back in the meantime, another experiment may be using it.
+            if not self._lab.broker.running():
+                self._lab.restart_broker()
+                self._lab.abandon()
+        except LabError as error:
+            self._show("down", str(error))
+        else:
+            self._show("up", BACK)
+
+
+def _lab_to_restart(error: BaseException | None) -> Lab | None:
+    """Return the lab for which a cell with this error gets the button, or None."""
+    if error is None or interrupted(error):
+        return None
+    labs: list[Lab] = open_labs.labs()
+    for lab in labs:
+        with ignoring(LabError):
+            if lab.broker.can_restart and not lab.broker.running() and "ipywidgets" not in missing_widgets():
+                return lab
+    return None
+
+
+def offer_restarts(shell: Any) -> None:
+    """Show the button in this kernel from now on, in place of the advice to use a terminal."""
+
+    def without_advice(error: BaseException, lines: list[str]) -> list[str]:
+        if isinstance(error, (BrokerDownError, ManagementError)) and _lab_to_restart(error):
+            return lines[:1]
+        return lines
+
+    def after_cell(result: Any) -> None:
+        lab = _lab_to_restart(result.error_in_exec or result.error_before_exec)
+        if lab is not None:
+            saved = "RabbitMQ wasn't running when this cell failed."
+            show_widget(RestartButton(lab).widget, saved, html_lines(saved), uses_anywidget=False)
+
+    edit_tracebacks(without_advice)
+    shell.events.register("post_run_cell", after_cell)
