@@ -258,6 +258,31 @@ def test_shift_enter_shows_each_result_and_leaves_scrolling_to_a_user_who_scroll
     assert page.locator(".labkit-choice").count() == 1
 
 
+@pytest.mark.timeout(300)
+def test_the_finding_stays_below_the_screen_and_the_outcome_keeps_the_picture_on_it(page, jupyterlab):
+    cells = [
+        nbformat.v4.new_markdown_cell(STEPS["long text"]),
+        nbformat.v4.new_code_cell("%%html\n<div class=lk-live style=height:300px>picture</div>"),
+        nbformat.v4.new_code_cell("%%html\n<div id=card style=height:180px>guess.reveal()</div>"),
+        nbformat.v4.new_markdown_cell("The finding.\n\n" + STEPS["long text"]),
+    ]
+    page.set_viewport_size({"width": 1280, "height": 720})
+    with stored(nbformat.v4.new_notebook(cells=cells)) as path:
+        open_notebook(page, jupyterlab, path)
+        picture = page.locator(".lk-live")
+        finding = page.locator("p", has_text="The finding.")
+        prompt = page.locator(".jp-CodeCell .jp-InputPrompt").first
+        prompt.click()
+        prompt.evaluate("(prompt) => prompt.scrollIntoView()")
+        wait_until_on_screen(finding)
+        page.keyboard.press("Shift+Enter")
+        wait_until_on_screen(picture)
+        wait_until_on_screen(finding, edges=(False, False))
+        page.keyboard.press("Shift+Enter")
+        wait_until_on_screen(page.locator("#card"))
+        wait_until_on_screen(picture)
+
+
 # ---------------------------------------------------------------- the live view
 
 LIVE = """
@@ -353,9 +378,11 @@ def test_letters_choose_from_a_menu_and_shift_enter_goes_on_from_a_text_field(pa
 
 @pytest.mark.timeout(300)
 def test_a_reopened_question_shows_its_answer_and_how_to_get_it_back(page, jupyterlab):
-    with notebook_of(FIELDS) as path:
+    sources = [FIELDS, 'lesson.predict("Who?", options=["Ada", "Ben"])']
+    with stored(nbformat.v4.new_notebook(cells=list(map(nbformat.v4.new_code_cell, sources)))) as path:
         open_notebook(page, jupyterlab, path)
         run_all(page)
+        page.get_by_role("radio", name="Ben").wait_for(timeout=READY)
         page.get_by_placeholder("a number").click(timeout=READY)
         for digit, number in (("4", 4), ("2", 42)):  # the field keeps the focus
             page.keyboard.type(digit)
@@ -365,7 +392,8 @@ def test_a_reopened_question_shows_its_answer_and_how_to_get_it_back(page, jupyt
         open_notebook(page, jupyterlab, path)
         question = page.locator(".jp-OutputArea-output", has_text="Predict: How many?")
         question.get_by_text("Your prediction: 42", exact=True).wait_for(timeout=READY)
-        question.get_by_text("Run this cell again").wait_for(timeout=READY)
+        hints = page.get_by_text("controls aren't saved")
+        until(lambda: [hint.is_visible() for hint in hints.all()] == [True, False, False], "a single hint")
 
 
 def wait_for_layout(page):

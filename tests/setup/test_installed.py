@@ -250,7 +250,7 @@ def test_a_lesson_that_is_reopened_in_notebook_7_continues_at_any_cell(usual):
     page = usual.page
     page.evaluate("window.jupyterapp.serviceManager.sessions.shutdownAll()")
     jupyter.visit(page, f"{usual.url}/notebooks/{LESSON}")
-    page.get_by_text("Run this cell again to get them back").first.wait_for(state="attached")
+    page.get_by_text("Run a cell again to get its controls back").first.wait_for(state="attached")
     outputs = jupyter.run_cell(page, "lesson.predict(")
     assert "application/vnd.jupyter.widget-view+json" in outputs[-1].data
     assert page.evaluate(IS_FOLLOWED)

@@ -1,4 +1,4 @@
-// When an experiment runs again, the outcome below it describes the previous run, so it has to go.
+// Relate an outcome cell ("What happened?") to the experiment above it and the finding below it.
 
 // labkit/lesson/lesson_file.py recognizes sections and outcome cells in the same way.
 const SECTION_HEADING = /^#{1,3} /;
@@ -6,16 +6,33 @@ const OUTCOME = /\banswers_\w+\.(?:reveal|check)_|\.reveal\(|lesson\.claims\(/;
 const USES_LAB = /\blab[.,)]/;
 
 const sourceOf = (cell) => cell.model.sharedModel.getSource();
+const startsSection = (cell) => cell.model.type === "markdown" && SECTION_HEADING.test(sourceOf(cell));
+const isOutcome = (cell) => cell.model.type === "code" && OUTCOME.test(sourceOf(cell));
 
-/** Clear the next outcome in the section, if the active cell is a step of an experiment. */
+function nextOutcome(notebook, step) {
+  const below = notebook.widgets.slice(notebook.widgets.indexOf(step) + 1);
+  const end = below.find((cell) => startsSection(cell) || isOutcome(cell));
+  return end && isOutcome(end) ? end : null;
+}
+
+/** Clear the next outcome in the section if the active cell is a step of its experiment: it describes the last run. */
 export function clearOutdatedOutcome(notebook) {
   const step = notebook.activeCell;
-  if (step.model.type !== "code" || !USES_LAB.test(sourceOf(step)) || OUTCOME.test(sourceOf(step))) return;
-  for (const cell of notebook.widgets.slice(notebook.activeCellIndex + 1)) {
-    if (cell.model.type === "markdown" && SECTION_HEADING.test(sourceOf(cell))) return;
-    if (cell.model.type === "code" && OUTCOME.test(sourceOf(cell))) {
-      cell.model.clearExecution();
-      return;
-    }
-  }
+  if (step.model.type !== "code" || !USES_LAB.test(sourceOf(step)) || isOutcome(step)) return;
+  nextOutcome(notebook, step)?.model.clearExecution();
+}
+
+/** Return the text cell after the outcome that this step leads up to, which may give the outcome away, or null. */
+export function upcomingFinding(notebook, step) {
+  const outcome = nextOutcome(notebook, step);
+  if (!outcome || outcome.model.executionCount) return null;
+  const text = notebook.widgets[notebook.widgets.indexOf(outcome) + 1];
+  return text?.model.type === "markdown" ? text : null;
+}
+
+/** Return the element of the picture right above this cell if the cell is an outcome, or else null. */
+export function explainedPicture(notebook, cell) {
+  const experiment = notebook.widgets[notebook.widgets.indexOf(cell) - 1];
+  if (!experiment || !isOutcome(cell)) return null;
+  return [...experiment.node.querySelectorAll(".lk-live")].at(-1) ?? null;
 }

@@ -3,7 +3,11 @@ import { isLesson } from "./lessons.js";
 
 const VIEW = "application/vnd.jupyter.widget-view+json";
 const ANSWER = "labkit_answer"; // the key in an output's metadata
-const HINT = "The controls aren't saved. Run this cell again to get them back.";
+const HINT = "A lesson's controls aren't saved. Run a cell again to get its controls back.";
+const HINT_CLASS = "labkit-controls-hint";
+// Every output without its controls has the hint, so the next one takes over when the first cell runs again.
+const FIRST_HINT_ONLY = `:is(.jp-Cell, .jp-OutputArea-child):has(.${HINT_CLASS}) ~ :is(.jp-Cell, .jp-OutputArea-child)
+  .${HINT_CLASS} { display: none }`;
 
 function paragraph(text, style) {
   return Object.assign(document.createElement("p"), { textContent: text, style });
@@ -18,7 +22,7 @@ async function showSaved(node, output, htmlRenderer) {
   const instructions = saved.querySelector(":scope > p:last-child:has(> em)");
   if (instructions?.textContent.includes("-m labkit")) instructions.remove();
   if (output.metadata[ANSWER]) saved.append(paragraph(output.metadata[ANSWER], "white-space: pre-line"));
-  saved.append(paragraph(HINT, "font-style: italic"));
+  saved.appendChild(paragraph(HINT, "font-style: italic")).className = HINT_CLASS;
 }
 
 /** Copy the answer that a live question reports (see labkit/lesson/asking.py) into its output, which gets saved. */
@@ -51,6 +55,7 @@ function addFallback(renderer, createRenderer, savedIds, model) {
 }
 
 export function addSavedWidgets(app) {
+  document.head.append(Object.assign(document.createElement("style"), { textContent: FIRST_HINT_ONLY }));
   app.docRegistry.addWidgetExtension("Notebook", {
     createNew({ content: { rendermime }, context }) {
       const cells = () => (isLesson(context.model) ? context.model.toJSON().cells : []);

@@ -32,8 +32,9 @@ function clamp(value, low, high) {
  * Scroll as little as possible to show the parts, which are elements in order of importance.
  *
  * Each part gets the room that the ones before it leave. A part that is taller than the screen shows its top.
+ * The element `spoiler` stays below the screen if the parts allow it.
  */
-function reveal(notebook, parts) {
+function reveal(notebook, parts, spoiler) {
   const scroller = scrollerOf(notebook);
   const screen = scroller.getBoundingClientRect();
   // The range of scroll distances that suits all parts so far.
@@ -47,6 +48,7 @@ function reveal(notebook, parts) {
     const toBottom = Math.min(box.bottom + margin - screen.bottom, toTop);
     [low, high] = [clamp(toBottom, low, high), clamp(toTop, low, high)];
   }
+  if (spoiler?.offsetHeight) high = clamp(spoiler.getBoundingClientRect().top - screen.bottom, low, high);
   scroller.scrollTop += clamp(0, low, high);
 }
 
@@ -56,11 +58,11 @@ export function stopFollowing() {
 }
 
 /**
- * Keep the elements that `parts()` returns on screen until the user scrolls, clicks or types.
+ * Keep the elements that `parts()` returns on screen, and any `spoiler` off it, until the user scrolls, clicks or types.
  *
  * Returns a function that reveals them again, for when `parts()` changes although no size does.
  */
-export function follow(notebook, parts) {
+export function follow(notebook, parts, spoiler) {
   stopFollowing();
   // In this mode, the default in JupyterLab 4.2, a cell that is far off the screen isn't laid out and can't be measured.
   if (notebook.notebookConfig.windowingMode === "full" && !notebook.activeCell?.inViewport) {
@@ -68,7 +70,7 @@ export function follow(notebook, parts) {
   }
   const listeners = new AbortController();
   function update() {
-    if (!listeners.signal.aborted && !notebook.isDisposed && notebook.isVisible) reveal(notebook, parts());
+    if (!listeners.signal.aborted && !notebook.isDisposed && notebook.isVisible) reveal(notebook, parts(), spoiler);
   }
   const sizes = new ResizeObserver(update);
   for (const node of [scrollerOf(notebook), ...notebook.widgets.map((cell) => cell.node)]) sizes.observe(node);

@@ -1,6 +1,6 @@
 // Work through a lesson with Shift+Enter: show what each cell produces, and move on after an answer.
-import { currentLesson } from "./lessons.js";
-import { clearOutdatedOutcome } from "./outcomes.js";
+import { brokerState, currentLesson } from "./lessons.js";
+import { clearOutdatedOutcome, explainedPicture, upcomingFinding } from "./outcomes.js";
 import { follow, inputOf, isOnScreen, outputOf, stopFollowing } from "./scrolling.js";
 
 const RUN_AND_ADVANCE = "notebook:run-cell-and-select-next";
@@ -17,13 +17,16 @@ function followRun(notebook, advances) {
   const next = advances ? notebook.widgets[notebook.activeCellIndex + 1] : null;
   const wasRead = isOnScreen(notebook, inputOf(cell));
   let finished = cell.model.type !== "code";
-  const update = follow(notebook, () => {
+  function parts() {
     if (cell.isDisposed) return [];
     const output = outputOf(cell);
+    const picture = explainedPicture(notebook, cell);
+    if (picture) return [output, picture, next?.node];
     // With nothing new to look at here, the next cell matters more than one that has already been read.
     if (finished && wasRead && (output?.offsetHeight ?? 0) < SHORT_OUTPUT) return [output, next?.node, cell.node];
     return [output, inputOf(cell), next?.node];
-  });
+  }
+  const update = follow(notebook, parts, upcomingFinding(notebook, cell)?.node);
   return () => {
     finished = true;
     update();
@@ -33,7 +36,9 @@ function followRun(notebook, advances) {
 function skipAnsweredCell(notebook) {
   const cell = notebook.activeCell;
   const isLast = cell === notebook.widgets.at(-1);
-  if (cell === answeredCell && notebook.mode === "command" && !cell.model.isDirty && !isLast) {
+  // After a click on Restart RabbitMQ, the cell that failed does have to run again.
+  const wasAnswered = cell === answeredCell && !brokerState(cell);
+  if (wasAnswered && notebook.mode === "command" && !cell.model.isDirty && !isLast) {
     notebook.deselectAll();
     notebook.activeCellIndex += 1;
   }
