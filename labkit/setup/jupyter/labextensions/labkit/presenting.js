@@ -1,7 +1,8 @@
 // The keys, the mouse and the bottom bar of a presentation. No key changes the notebook unless the presenter edits.
 import { currentLesson } from "./lessons.js";
 import { follow, inputOf } from "./scrolling.js";
-import { SAVED_OUTPUT, SlideShow } from "./slide_show.js";
+import { markSavedOutputs, resumeAfterReloads } from "./slide_memory.js";
+import { SlideShow } from "./slide_show.js";
 
 const TEXT_FIELDS = "input[type=text], input[type=number], textarea, select";
 const SLIDERS = "input[type=range], [role=slider]";
@@ -9,20 +10,6 @@ const CONTROLS = "a, button, input, select, summary, textarea, [tabindex]";
 
 let show = null;
 let hasPresented = false;
-
-/** Mark the outputs that a notebook was opened with, until their cells run again. */
-const markedPanels = new WeakSet();
-async function markSavedOutputs(panel) {
-  if (markedPanels.has(panel)) return;
-  markedPanels.add(panel);
-  await panel.context.ready;
-  for (const cell of panel.content.widgets.filter((candidate) => candidate.model.executionCount)) {
-    cell.addClass(SAVED_OUTPUT);
-    cell.model.stateChanged.connect((_, change) => {
-      if (change.name === "executionCount") cell.removeClass(SAVED_OUTPUT);
-    });
-  }
-}
 
 function keyName(event) {
   const modifier = event.ctrlKey || event.metaKey ? "Ctrl+" : event.shiftKey ? "Shift+" : "";
@@ -41,7 +28,7 @@ function belongsToControl({ target, key }) {
 function actionFor(event, commands) {
   const key = keyName(event);
   const step = () => show.step();
-  const back = () => show.move(-1);
+  const back = () => show.back();
   const nothing = () => {};
   // A remote's buttons work wherever the focus is. Its "play" button sends F5, which would reload the page.
   const remote = { PageDown: step, PageUp: back, F5: nothing, "Shift+F5": nothing };
@@ -99,7 +86,7 @@ function addBar(commands) {
   const bar = document.createElement("div");
   bar.className = "labkit-slide-bar";
   const status = bar.appendChild(document.createElement("span"));
-  const buttons = { Back: () => show?.move(-1), Next: () => show?.step(), Exit: () => commands.execute("deck:stop") };
+  const buttons = { Back: () => show?.back(), Next: () => show?.step(), Exit: () => commands.execute("deck:stop") };
   for (const [textContent, onclick] of Object.entries(buttons)) {
     bar.append(Object.assign(document.createElement("button"), { textContent, onclick }));
   }
@@ -110,6 +97,7 @@ function addBar(commands) {
 export function addPresenting(app) {
   const href = new URL("slides.css", import.meta.url);
   document.head.append(Object.assign(document.createElement("link"), { rel: "stylesheet", href }));
+  resumeAfterReloads(app.commands);
   const status = addBar(app.commands);
   function showStatus() {
     status.textContent = show && !show.notebook.isDisposed ? show.status : "";

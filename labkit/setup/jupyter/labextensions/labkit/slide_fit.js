@@ -1,5 +1,6 @@
 // Scale each slide so that it fills the screen and, if possible, fits on it.
 import { scrollerOf } from "./scrolling.js";
+import { dropPicture } from "./slide_layout.js";
 
 const DESIGN_WIDTH = 1280; // pixels of the screen that slides.css is written for
 const DESIGN_HEIGHT = 720;
@@ -25,6 +26,8 @@ export function fitSlides(notebook) {
     if (room < 1 && scale > MIN_SCALE) {
       scale = Math.max(MIN_SCALE, Math.min(scale * room, scale - SCALE_STEP));
       apply();
+    } else if (room < 1 && dropPicture(notebook)) {
+      refit();
     }
   }
 

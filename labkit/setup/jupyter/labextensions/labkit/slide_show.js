@@ -1,8 +1,11 @@
 // A notebook while it is presented. jupyterlab-slideshow shows the slide of the active cell; this decides which it is.
+import { brokerState } from "./lessons.js";
 import { follow, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
 import { fitSlides } from "./slide_fit.js";
+import { chartsOf, layOut } from "./slide_layout.js";
+import { SAVED_OUTPUT, autosave, recallPlace, rememberPlace } from "./slide_memory.js";
 
-export const SAVED_OUTPUT = "labkit-saved-output"; // the class of a cell whose output came from the file
+const STATUS_INTERVAL = 300; // milliseconds; there is no signal for a change in a widget, such as Restart RabbitMQ
 const OVERLAP = 0.2; // the share of the screen that stays visible when a tall slide scrolls on
 const MIN_HIDDEN = 12; // pixels below the screen's edge that are worth scrolling for
 
@@ -11,12 +14,12 @@ function isCode(cell) {
 }
 
 function isRunning(cell) {
-  return cell.model.executionState === "running";
+  return cell.model.executionState === "running" || brokerState(cell) === "restarting";
 }
 
 function needsRun(cell) {
   if (!isCode(cell) || isRunning(cell) || !cell.model.sharedModel.getSource().trim()) return false;
-  return cell.model.executionCount === null || cell.hasClass(SAVED_OUTPUT);
+  return cell.model.executionCount === null || cell.hasClass(SAVED_OUTPUT) || Boolean(brokerState(cell));
 }
 
 /** Return the cells of each slide, without speaker's notes. */
@@ -31,6 +34,18 @@ function slidesOf(notebook) {
   return slides;
 }
 
+/** JupyterLab does this for the active cell too, but not while it is still loading the notebook. */
+function expandSectionsAround(notebook, cell) {
+  let innerLevel = Infinity;
+  for (const above of notebook.widgets.slice(0, notebook.widgets.indexOf(cell) + 1).reverse()) {
+    const level = above.model.sharedModel.getSource().match(/^#+(?= )/)?.[0].length;
+    if (above.model.type === "markdown" && level < innerLevel) {
+      above.headingCollapsed = false;
+      innerLevel = level;
+    }
+  }
+}
+
 export class SlideShow {
   /** `onChange` is called whenever `status` may have changed. */
   constructor(commands, notebook, onChange) {
@@ -39,13 +54,35 @@ export class SlideShow {
     this.onChange = onChange;
     this.fit = fitSlides(notebook);
     this.isEditing = false;
-    this.session = notebook.parent.sessionContext;
-    this.session.ready.then(onChange);
+    this.isClosed = false;
+    this.chart = null; // the output that has the screen to itself
+    this.seenCharts = new Set();
+    this.panel = notebook.parent;
+    this.session = this.panel.sessionContext;
+    this.timer = setInterval(onChange, STATUS_INTERVAL);
     notebook.stateChanged.connect(this.onStateChanged, this);
+    this.resume(recallPlace(this.panel));
+  }
+
+  /** Start at the place where the page was reloaded, or else at the active cell. */
+  async resume(place) {
+    const first = this.slides[place?.position]?.[0];
+    if (first) {
+      expandSectionsAround(this.notebook, first);
+      this.select(first);
+    }
     this.move(0);
+    if (!first) return;
+    // JupyterLab renders cells and their outputs one by one.
+    await Promise.all(this.cells.map((cell) => cell.ready));
+    await new Promise(requestAnimationFrame);
+    if (!this.isClosed && this.cells[0] === first) this.display(this.charts[place.chart]);
   }
 
   close() {
+    this.isClosed = true;
+    clearInterval(this.timer);
+    rememberPlace(this.panel, null);
     this.fit.stop();
     this.notebook.stateChanged.disconnect(this.onStateChanged, this);
   }
@@ -75,6 +112,19 @@ export class SlideShow {
     return this.slides[this.position] ?? [];
   }
 
+  get charts() {
+    return this.cells.flatMap(chartsOf);
+  }
+
+  get nextChart() {
+    return this.charts.find((chart) => !this.seenCharts.has(chart));
+  }
+
+  get restartButton() {
+    const cell = this.cells.find((candidate) => brokerState(candidate) === "down");
+    return cell?.node.querySelector(".widget-html:has([data-labkit-broker]) + button");
+  }
+
   /** A line that tells the presenter where they are, and what the next key does. */
   get status() {
     let hint = "Space: next slide";
@@ -84,23 +134,32 @@ export class SlideShow {
       hint = "Starting Python…";
     } else if (this.cells.some(isRunning)) {
       hint = "Running…";
+    } else if (this.restartButton) {
+      hint = "Space: restart RabbitMQ";
     } else if (this.cells.some(needsRun)) {
       hint = "Space: run the marked cell";
+    } else if (this.nextChart) {
+      hint = "Space: show the chart";
     } else if (this.position === this.slides.length - 1) {
       hint = "Esc: leave the slides";
     }
     return `${this.position + 1} / ${this.slides.length} · ${hint}`;
   }
 
-  /** Run the slide's next cell; if there is none, show the rest of a tall slide, and then the next slide. */
+  /** Run the slide's next cell; if there is none, show the rest of a tall slide, its charts, and then the next slide. */
   step() {
     const cell = this.cells.find(needsRun);
     const scroller = scrollerOf(this.notebook);
-    if (cell) {
+    if (this.cells.map(brokerState).includes("restarting")) return;
+    if (this.restartButton) {
+      this.restartButton.click();
+    } else if (cell) {
       this.run(cell);
     } else if (scroller.scrollHeight - scroller.clientHeight - scroller.scrollTop > MIN_HIDDEN) {
       stopFollowing();
       scroller.scrollTop += scroller.clientHeight * (1 - OVERLAP);
+    } else if (this.nextChart) {
+      this.display(this.nextChart);
     } else {
       this.move(1);
       // A slide that starts with a folded cell would be blank until that cell runs.
@@ -109,14 +168,37 @@ export class SlideShow {
     }
   }
 
+  /** Go back one screen, which is a chart or a slide. */
+  back() {
+    if (this.chart) {
+      this.seenCharts.delete(this.chart);
+      this.display(this.charts[this.charts.indexOf(this.chart) - 1]);
+    } else if (this.position > 0) {
+      this.move(-1);
+      this.seenCharts = new Set(this.charts);
+      this.display(this.charts.at(-1));
+    }
+  }
+
   /** Go this many slides forward or back without running anything. */
   move(distance) {
     const cells = this.slides[this.position + distance];
     if (!cells) return;
-    stopFollowing();
     this.select(cells.find(needsRun) ?? cells[0]);
+    this.seenCharts.clear();
+    this.display();
+  }
+
+  /** Show one of the slide's charts alone, or by default the rest of the slide. */
+  display(chart = null) {
+    stopFollowing();
+    this.chart = chart;
+    if (chart) this.seenCharts.add(chart);
+    layOut(this.notebook, this.cells, chart);
+    rememberPlace(this.panel, { position: this.position, chart: this.charts.indexOf(chart) });
     scrollerOf(this.notebook).scrollTop = 0;
     this.fit.refit();
+    this.onChange();
   }
 
   /** Run all of the slide's code cells, whether or not they have run before. */
@@ -129,15 +211,28 @@ export class SlideShow {
     if (!this.session.isReady) return;
     this.select(cell);
     cell.removeClass(SAVED_OUTPUT);
+    if (this.chart) this.display();
     this.commands.execute("notebook:run-cell").finally(() => {
-      const next = !this.notebook.isDisposed && !this.isEditing && this.cells.find(needsRun);
-      if (next && this.cells.includes(cell)) {
-        this.select(next);
-        follow(this.notebook, () => [outputOf(cell), next.node]);
-      }
+      if (this.isClosed || this.notebook.isDisposed) return;
+      if (!this.isEditing && this.cells.includes(cell)) this.showResult(cell);
+      autosave(this.commands, this.panel);
       this.onChange();
     });
     this.onChange();
+  }
+
+  /** Mark the next cell to run. If this cell produced nothing but charts, go straight to the first one. */
+  showResult(cell) {
+    const next = this.cells.find(needsRun);
+    if (next) this.select(next);
+    const charts = chartsOf(cell);
+    if (charts.length) {
+      // A finished progress bar leaves an empty output behind.
+      const hasMore = cell.outputArea.widgets.some(({ node }) => !charts.includes(node) && node.innerText.trim());
+      this.display(hasMore ? null : charts[0]);
+    } else if (next) {
+      follow(this.notebook, () => [outputOf(cell), next.node]);
+    }
   }
 
   /** Put the cursor into this cell; by default into the marked code, or the slide's first open code cell. */
@@ -145,6 +240,7 @@ export class SlideShow {
     const open = this.cells.filter((candidate) => isCode(candidate) && !candidate.inputHidden);
     cell ??= open.includes(this.notebook.activeCell) ? this.notebook.activeCell : open[0];
     if (!open.includes(cell)) return;
+    if (this.chart) this.display();
     this.select(cell);
     this.isEditing = true;
     this.notebook.mode = "edit";

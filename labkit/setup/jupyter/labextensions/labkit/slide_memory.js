@@ -1,0 +1,62 @@
+// Tell this presentation's outputs from a rehearsal's, and carry them and the current slide across a page reload.
+
+export const SAVED_OUTPUT = "labkit-saved-output"; // the class of a cell whose output is from an earlier session
+const KEY = "labkit-slides";
+
+const wasReloaded = performance.getEntriesByType("navigation")[0]?.type === "reload";
+// By notebook path: the `place` in its slides, and the ids of the cells that were saved with `freshOutputs`.
+const beforeReload = (wasReloaded && JSON.parse(sessionStorage.getItem(KEY))) || {};
+const memory = structuredClone(beforeReload);
+const markedPanels = new WeakSet();
+
+function remember({ context }, facts) {
+  memory[context.path] = { ...memory[context.path], ...facts };
+}
+
+/** Return a fact from before the reload, but only the first time. */
+function recall({ context }, name) {
+  const facts = beforeReload[context.path] ?? {};
+  const value = facts[name];
+  delete facts[name];
+  return value;
+}
+
+export const rememberPlace = (panel, place) => remember(panel, { place });
+export const recallPlace = (panel) => recall(panel, "place");
+
+export function resumeAfterReloads(commands) {
+  // The page's address sometimes names only the notebook's folder, and then JupyterLab doesn't reopen the notebook.
+  const path = Object.keys(beforeReload).find((candidate) => beforeReload[candidate].place);
+  if (path) commands.execute("docmanager:open", { path });
+  window.addEventListener("pagehide", () => sessionStorage.setItem(KEY, JSON.stringify(memory)));
+}
+
+/** Mark the outputs that a notebook was opened with, until their cells run again. */
+export async function markSavedOutputs(panel) {
+  if (markedPanels.has(panel)) return;
+  markedPanels.add(panel);
+  await panel.context.ready;
+  const executedCells = () => panel.content.widgets.filter((cell) => cell.model.executionCount);
+  const freshOutputs = recall(panel, "freshOutputs") ?? [];
+  for (const cell of executedCells()) {
+    if (freshOutputs.includes(cell.model.id)) continue;
+    cell.addClass(SAVED_OUTPUT);
+    cell.model.stateChanged.connect((_, change) => {
+      if (change.name === "executionCount") cell.removeClass(SAVED_OUTPUT);
+    });
+  }
+  panel.context.saveState.connect((_, state) => {
+    if (state !== "completed" || panel.isDisposed) return;
+    const cells = executedCells().filter((cell) => !cell.hasClass(SAVED_OUTPUT));
+    remember(panel, { freshOutputs: cells.map((cell) => cell.model.id) });
+  });
+}
+
+let saving = Promise.resolve();
+
+/** Autosave now instead of minutes later, because a reload discards unsaved outputs. */
+export function autosave(commands, { context }) {
+  if (!commands.isToggled("docmanager:toggle-autosave") || !context.contentsModel?.writable) return;
+  // Overlapping saves would look like a conflict. JupyterLab reports a failure itself.
+  saving = saving.then(() => context.save()).catch(() => {});
+}

@@ -1,0 +1,168 @@
+"""What a class sees on the slides, also after a page reload or a crash of the broker."""
+
+import base64
+import io
+
+import nbformat
+import pytest
+from conftest import opened_page
+from PIL import Image
+from playwright.sync_api import expect
+from support.any_jupyter import PANEL, command, notebook_in, visit
+from support.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
+from support.kernels import problems
+from support.waiting import until
+
+from labkit.commands import jupyter_servers, presentation
+
+pytestmark = pytest.mark.timeout(600)
+
+SLIDES = {
+    "title": {"title-text": "# Title"},
+    "program": {"program": "a = 1  # new\nb = 2  # new and old\n# --- new ---\n# --- end of new ---\nc = 3"},
+    "chart": {
+        "chart-text": "Look for the gaps.",
+        "chart": """from labkit import charts
+from labkit.exercises.shared.recorded_runs import recorded
+charts.timeline(recorded("06-pager"))""",
+    },
+    "rehearsed": {"rehearsed": "print('this week')"},
+    "picture": {"picture": "%%html\n<div class=lk-live style=height:450px>picture</div>"},
+    "outcome": {"outcome": "%%html\n<div id=card style=height:300px>guess.reveal()</div>"},
+    "recap": {"recap-text": "## Recap\n\n![still](attachment:still.png)\n\nA caption."},
+    "lab": {"lab": 'from labkit import Lab, lesson, tasks\nlab = Lab("hall", progress=False)'},
+    "experiment": {
+        "experiment": """lab.queue("tasks")
+lab.workers(1, "tasks", names=["Ada"])
+print("done:", lab.run(tasks.equal(3, cost=0), "tasks").counts.done)
+lab.close()"""
+    },
+}
+
+
+def lesson():
+    cells = {}
+    for slide in SLIDES.values():
+        for position, (cell_id, source) in enumerate(slide.items()):
+            new_cell = nbformat.v4.new_markdown_cell if "text" in cell_id else nbformat.v4.new_code_cell
+            metadata = {} if position else {"slideshow": {"slide_type": "slide"}}
+            cells[cell_id] = new_cell(source, id=cell_id, metadata=metadata)
+    cells["rehearsed"].execution_count = 1
+    cells["rehearsed"].outputs = [nbformat.v4.new_output("stream", text="last week")]
+    still = io.BytesIO()
+    Image.new("1", (1800, 1800)).save(still, "PNG")
+    cells["recap-text"].attachments = {
+        "still.png": {"image/png": base64.b64encode(still.getvalue()).decode()}
+    }
+    return nbformat.v4.new_notebook(cells=list(cells.values()))
+
+
+@pytest.fixture(scope="module")
+def page(broker, browser, request):
+    """One presentation of ``SLIDES`` for all tests."""
+    options = [*presentation.options(), EXPOSED]
+    keep_notebooks_as_they_are(presentation.SETTINGS)
+    with (
+        stored(lesson()) as path,
+        jupyter_servers.jupyterlab(None, f"lab/tree/{path}", options) as server,
+        opened_page(browser, request) as page,
+    ):
+        page.set_viewport_size({"width": 1280, "height": 720})
+        visit(page, jupyter_servers.wait_until_ready(server, f"lab/tree/{path}"))
+        wait_for_status(page, "1 / ")
+        yield page
+
+
+def wait_for_status(page, text):
+    expect(page.locator(".labkit-slide-bar span")).to_contain_text(text, timeout=READY)
+
+
+def press(page, key, then):
+    page.keyboard.press(key)
+    wait_for_status(page, then)
+
+
+def go_to(page, slide):
+    target = list(SLIDES).index(slide) + 1
+    status = page.locator(".labkit-slide-bar span")
+    while (position := int(status.inner_text().split()[0])) != target:
+        page.keyboard.press("ArrowRight" if position < target else "ArrowLeft")
+
+
+def wait_until_it_fits(element):
+    expect(element).to_be_in_viewport(ratio=0.999, timeout=READY)
+
+
+def test_new_lines_are_highlighted(page):
+    go_to(page, "program")
+    lines = page.locator(".labkit-new-line")
+    expect(lines).to_have_text(["a = 1  # new", "# --- new ---", "# --- end of new ---"], timeout=READY)
+    expect(lines.first).not_to_have_css("background-color", "rgba(0, 0, 0, 0)")
+
+
+def test_a_chart_fills_the_screen_and_is_still_there_after_a_reload(page):
+    chart = page.locator(".lk-chart")
+    text = page.locator("p", has_text="Look for the gaps.")
+
+    def wait_for_chart_alone():
+        wait_until_it_fits(chart)
+        text.wait_for(state="hidden")
+        until(lambda: chart.bounding_box()["width"] > 1100, "the chart to fill the screen")
+
+    command(page, "docmanager:toggle-autosave")
+    go_to(page, "chart")
+    press(page, "Space", "3 / 9 · Space: next slide")
+    wait_for_chart_alone()
+    press(page, "PageUp", "3 / 9 · Space: show the chart")
+    assert text.is_visible() and not chart.is_visible()
+    page.keyboard.press("Space")
+    page.wait_for_function(f"!{PANEL}.model.dirty")
+
+    page.reload()
+    wait_for_status(page, "3 / 9 · Space: next slide")
+    wait_for_chart_alone()
+    press(page, "Space", "4 / 9 · Space: run")
+    assert not page.get_by_text("last week").is_visible()
+    press(page, "PageUp", "3 / 9")
+    wait_for_chart_alone()
+
+
+def test_an_outcome_repeats_the_picture_as_long_as_both_are_legible(page):
+    for slide in ("picture", "outcome"):
+        go_to(page, slide)
+        press(page, "Space", "Space: next slide")
+    picture = page.locator(".lk-live")
+    card = page.locator("#card")
+    wait_until_it_fits(card)
+    wait_until_it_fits(picture)
+    card.evaluate("(card) => card.style.height = '600px'")
+    picture.wait_for(state="hidden")
+    wait_until_it_fits(card)
+
+
+def test_a_markdown_image_fits_on_its_slide_with_its_caption(page):
+    go_to(page, "recap")
+    image = page.get_by_alt_text("still")
+    expect(image).to_have_js_property("naturalHeight", 1800, timeout=READY)
+    wait_until_it_fits(image)
+    wait_until_it_fits(page.locator("p", has_text="A caption."))
+
+
+def test_space_restarts_a_dead_broker_and_then_reruns_the_cell(broker, page):
+    go_to(page, "lab")
+    press(page, "Space", "Space: next slide")
+    assert problems(notebook_in(page)) == []
+    go_to(page, "experiment")
+    try:
+        if broker.can_restart:
+            broker.kill()
+            press(page, "Space", "Space: restart RabbitMQ")
+            wait_until_it_fits(page.get_by_role("button", name="Restart RabbitMQ"))
+            assert not broker.running()
+            assert page.get_by_text("labkit broker start").count() == 0
+            press(page, "Space", "Space: run")
+            assert broker.running()
+        page.keyboard.press("Space")
+        page.get_by_text("done: 3").wait_for()
+    finally:
+        broker.start()
