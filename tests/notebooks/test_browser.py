@@ -13,6 +13,7 @@ import pytest
 import zmq
 from conftest import opened_page
 from jupyter_client import BlockingKernelClient
+from playwright.sync_api import expect
 from support.browsing import (
     EXPOSED,
     READY,
@@ -277,7 +278,7 @@ def test_the_finding_stays_below_the_screen_and_the_outcome_keeps_the_picture_on
         wait_until_on_screen(finding)
         page.keyboard.press("Shift+Enter")
         wait_until_on_screen(picture)
-        wait_until_on_screen(finding, edges=(False, False))
+        expect(finding).not_to_be_in_viewport(ratio=0.1, timeout=READY)  # its line box touches the edge
         page.keyboard.press("Shift+Enter")
         wait_until_on_screen(page.locator("#card"))
         wait_until_on_screen(picture)
