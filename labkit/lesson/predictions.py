@@ -91,7 +91,8 @@ class Prediction:
         votes.send("outcome", self.question, answer=self._as_text(outcome))
         verdict, style = self._verdict(outcome) if self.answer is not None else ("", "neutral")
         lines, inside = self._compared(outcome, self.answer)
-        inside += html_lines(verdict) + html_lines(why) + "".join(passage.markup for passage in passages)
+        inside += html_lines(f"{verdict} {why}".strip())
+        inside += "".join(passage.markup for passage in passages)
         lines += [verdict, why, *(passage.text for passage in passages)]
         facts = {
             "question": self.question,
@@ -151,11 +152,11 @@ class Prediction:
         parts = {} if answer is None else {"You predicted": self._as_text(answer)}
         parts["What happened"] = self._as_text(outcome)
         boxes = "".join(
-            f'<div style="flex:1 1 14em"><div style="opacity:.75">{title}</div>'
-            f'<div style="font-size:1.3em; font-weight:700">{html.escape(value)}</div></div>'
+            f'<div><span style="opacity:.75; margin-right:.3em">{title}</span> '
+            f'<b style="font-size:1.3em">{html.escape(value)}</b></div>'
             for title, value in parts.items()
         )
-        inside = f'<div style="display:flex; flex-wrap:wrap; gap:.4em 2em; margin:.4em 0">{boxes}</div>'
+        inside = f'<div style="display:flex; flex-wrap:wrap; gap:0 2em; margin:.4em 0">{boxes}</div>'
         return [f"  {title}: {value}" for title, value in parts.items()], inside
 
     def _as_text(self, answer: Any) -> str:
