@@ -5,7 +5,7 @@ import io
 import re
 import tempfile
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import nbformat
 from nbclient import NotebookClient
@@ -17,8 +17,12 @@ from labkit.setup.course_folder import NOTEBOOKS
 WIDTH = 900  # CSS pixels
 SCRUB_STEP = 0.1  # seconds
 SCRUB = "(scrubber, seconds) => { scrubber.value = seconds; scrubber.dispatchEvent(new Event('input')) }"
-STYLE = "body { font-family: sans-serif } .lk-player { display: none !important }"
-GAP = 16  # pixels between two frames
+STYLE = """
+body { font-family: sans-serif; margin: 0; padding: 0 8px }
+h3 { margin: 0; padding: 4px 8px; background: #eee }
+.lk-player, .lk-hint, .lk-caption, .lk-output { display: none !important }
+"""
+GAP = 8  # pixels between two frames
 
 
 @dataclass(frozen=True)
@@ -30,31 +34,39 @@ class Still:
         caption_check: An expression that is true if the run matches the caption in the lesson.
         chart: An expression that draws the still. Without one, the still has frames of the last cell's animation.
         landmark: Text whose first appearance in the animation marks the decisive moment.
-        offsets: The time of each frame, in seconds from that moment.
+        offsets: The time of each frame, in seconds from that moment, by the frame's heading.
     """
 
     cell_ids: tuple[str, ...]
     caption_check: str
     chart: str = ""
     landmark: str = ""
-    offsets: tuple[float, ...] = ()
+    offsets: dict[str, float] = field(default_factory=dict)
 
 
 STILLS = {
     "00": Still(
-        ("producer", "worker", "run-two"), "run.counts.done == 6", landmark="Ada", offsets=(-0.5, 60)
+        ("producer", "worker", "run-two"),
+        "run.counts.done == 6",
+        landmark="Ada",
+        offsets={"Before Ada starts": -0.5, "Afterward": 60},
     ),
     "01": Still(
         ("worker-file", "who-run"),
         "len(run.ledger.delivered_to('Ada')) == len(run.ledger.delivered_to('Ben')) == 4",
         chart="charts.loads(run)",
     ),
-    "02": Still(("worker-file", "kill-run"), "run.counts.lost == 8", landmark="killed", offsets=(-0.3, 2)),
+    "02": Still(
+        ("worker-file", "kill-run"),
+        "run.counts.lost == 8",
+        landmark="crashed",
+        offsets={"Just before Ben is killed": -0.2, "Just afterward": 1.5},
+    ),
     "03": Still(
         ("worker", "kill"),
         "run.ledger.worker_records()['Ada'].redelivered == 3",
-        landmark="killed",
-        offsets=(-0.3, 1.6),
+        landmark="crashed",
+        offsets={"Just before Ben is killed": -0.2, "Just afterward": 0.3},
     ),
     "04": Still(
         ("restart-run",),
@@ -99,7 +111,7 @@ def capture_moments(shown: dict[str, str], still: Still) -> list[bytes]:
     """Return a screenshot of the animation for each of a still's moments."""
     with browser.chromium() as chromium:
         page = chromium.new_page(viewport={"width": WIDTH, "height": 720})
-        page.set_content(f"<style>{STYLE}</style>{shown['text/html']}")
+        page.set_content(f"<!DOCTYPE html><style>{STYLE}</style><h3></h3>{shown['text/html']}")
         picture = page.locator(".lk-film")
         scrubber = page.get_by_label("Position in the run")
 
@@ -113,9 +125,10 @@ def capture_moments(shown: dict[str, str], still: Still) -> list[bytes]:
         ]
         landmark = next(seconds for seconds in times if still.landmark in text_at(seconds))
         frames = []
-        for offset in still.offsets:
+        for heading, offset in still.offsets.items():
+            page.locator("h3").evaluate("(element, text) => { element.textContent = text }", heading)
             text_at(landmark + offset)
-            frames.append(picture.screenshot(animations="disabled"))
+            frames.append(page.locator("body").screenshot(animations="disabled"))
     return frames
 
 

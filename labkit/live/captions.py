@@ -77,7 +77,7 @@ def result(state: RunState, ending: Ending, speed_up: float) -> str:
     tally = ending.tally
     total = tally.total
     if not total:
-        return "No tasks were published."
+        return "The lab didn't see any tasks."
     cause = _cause(ending)
     done = tally.count(states.DONE)
     skipped = sum(tally.places[task] == states.DONE for task in ending.skipped)

@@ -76,7 +76,7 @@ FIRST_STEPS = Edition(
     advanced=False,
     questions=(
         "Publish a burst. Where do the tasks wait while Ada is busy?",
-        "Stop Ada, publish a few tasks, and start her again. Does she miss any?",
+        "Publish a long task. When does its outline disappear from the queue?",
         "How fast can you publish short tasks before the queue starts to grow?",
     ),
 )

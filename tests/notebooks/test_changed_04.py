@@ -7,6 +7,8 @@ from support.changed_lessons import SLOW_IO_THREAD, YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 
+CHART = "repr(charts.survival(survived))"
+
 
 @pytest.fixture(scope="module")
 def learner(broker, tmp_path_factory):
@@ -19,7 +21,7 @@ def learner(broker, tmp_path_factory):
 def test_the_picture_and_the_chart_agree_on_what_survived(learner):
     picture = learner.outcome("restart-run")
     assert "15 of 20 tasks were lost" in picture
-    assert "only persistent messages in the durable queue survived" in learner.run("restart-chart")
+    assert "only persistent messages in the durable queue survived" in learner.value(CHART)
 
 
 def test_the_result_describes_the_queues_and_messages_as_they_really_were(learner):
@@ -28,7 +30,7 @@ def test_the_result_describes_the_queues_and_messages_as_they_really_were(learne
     assert "Durable queue, transient messages: 0 of 4" in shown
     assert "persistent messages:" not in shown
     assert YOUR_VERSION in shown
-    chart = learner.run("restart-chart")
+    chart = learner.value(CHART)
     assert "After the restart, no message survived" in chart
     assert "0 of 4 transient messages survived" in chart
 
@@ -44,8 +46,8 @@ def test_a_kill_loses_the_transient_messages_too(learner):
 
 
 def test_nothing_is_lost_without_a_restart(learner):
-    chart = learner.outcome("restart-chart", {"restart-run": ("lab.restart_broker()", "pass")})
-    assert "Without a restart, every message survived" in chart
+    learner.outcome("restart-outcome", {"restart-run": ("lab.restart_broker()", "pass")})
+    assert "Without a restart, every message survived" in learner.value(CHART)
 
 
 def test_the_learners_own_producer_loses_transient_emails(learner):

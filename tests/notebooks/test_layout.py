@@ -10,7 +10,7 @@ from collections import defaultdict
 import nbformat
 import pytest
 from support.kernels import core
-from support.lessons import FOLDER, LESSONS, NOTEBOOKS, NUMBERED, named, number_of
+from support.lessons import FOLDER, LESSONS, MAIN_PATH, NOTEBOOKS, NUMBERED, named, number_of
 
 from labkit.course.originals import as_original
 from labkit.lesson.lesson_file import HEADING, OUTCOME, find_lesson
@@ -139,13 +139,13 @@ def test_claims_and_outcomes_are_in_folded_cells(path):
 
 
 @pytest.mark.parametrize("path", named(LESSONS))
-def test_the_text_below_an_outcome_begins_with_a_heading(path):
+def test_the_text_below_an_outcome_is_folded_or_begins_with_a_heading(path):
     """Otherwise it would explain the outcome while the question is still open."""
     cells = nbformat.read(path, as_version=4).cells
     for position, cell in enumerate(cells):
         if cell.cell_type == "code" and REVEALS.search(cell.source):
             text = next(later for later in cells[position:] if later.cell_type == "markdown")
-            assert text.source.startswith("#"), text.id
+            assert text.source.startswith(("#", "<details>")), text.id
 
 
 @pytest.mark.parametrize("path", named(LESSONS))
@@ -176,8 +176,9 @@ def test_a_central_lesson_has_the_picture_a_chart_and_a_panel(path):
     code = "\n".join(
         cell.source for cell in core(path).cells if cell.cell_type == "code" and not folded(cell)
     )
-    assert "live.watch(lab" in code and "charts." in code
-    assert "panels." in code or "playground.show(" in code or number_of(path) == "00"
+    assert "live.watch(lab" in code
+    assert "charts." in code or number_of(path) == "04"  # its chart is the recap's still
+    assert "panels." in code or "playground.show(" in code
 
 
 @pytest.mark.parametrize("path", named(LESSONS))
@@ -189,7 +190,7 @@ def test_a_lesson_has_its_parts_in_their_order(path):
     assert minutes and int(minutes[1]) <= CORE_MINUTES
     heads = [line for cell in cells_of(path, "markdown") for line in cell.source.splitlines()[:1]]
     wanted = [
-        *(["## Quick review"] if number > "00" else []),
+        *([] if path in MAIN_PATH else ["## Quick review"]),
         *(
             "## See it in the management UI",
             "## Your turn (",
@@ -261,10 +262,10 @@ def test_every_section_of_deeper_is_folded_and_has_its_minutes(path):
 @pytest.mark.parametrize("path", named(LESSONS))
 def test_a_lesson_ends_with_a_recap_a_table_of_other_clients_and_folded_answers(path):
     texts = [cell.source for cell in cells_of(path, "markdown")]
-    recap = next(text for text in texts if text.startswith("## Recap"))
+    recap, _, rest = "\n".join(texts).partition("## Recap")[2].partition("\n## ")
     assert len(re.findall(r"^(?:-|\d\.) ", recap, re.M)) >= 3
-    # Someone who met queues minutes ago has no use for the table yet.
-    assert BRIDGE in ("".join(texts) if number_of(path) == "00" else recap)
+    # A beginner has no use for the table yet.
+    assert BRIDGE in (rest if path in MAIN_PATH else recap)
     assert "**What's still unsafe:**" in recap
     questions = next(text for text in texts if text.startswith("## Common questions"))
     assert questions.count("<details><summary>") == questions.count("</details>") >= 2

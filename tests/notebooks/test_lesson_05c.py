@@ -22,30 +22,32 @@ from labkit.brokers.private_broker import PrivateBroker
 from labkit.classroom import accounts
 from labkit.classroom.hub import environment
 from labkit.classroom.roster import Roster
-from labkit.errors import LabError, UsageError
+from labkit.errors import LabError
 from labkit.exercises.lesson_05c import unfair_seconds
-from labkit.exercises.lesson_05c.kept_script import PART, PART_COUNT, SCRIPT, join_parts
 
 CELLS = {cell.id: cell.source for cell in nbformat.read(BUILD_LESSON, as_version=4).cells}
-PARTS = [source for source in CELLS.values() if PART.match(source)]
+PARTS = [source for source in CELLS.values() if source.startswith("# Part")]
+SCRIPT = "my_lab.py"
+SCRIPT_TEXT = "\n\n\n".join(PARTS) + "\n"
 HTTPS = """\
 management.ssl.ip = 127.0.0.1
 management.ssl.port = {port}
 management.ssl.certfile = tls/node.pem
 management.ssl.keyfile = tls/node.pem
 """
-# Runs the script as Python would, and then prints the samples of each run that it drew.
+# Runs the script as Python would, and then prints the samples of each run that it measured.
 WITHOUT_LABKIT = """
 import json, runpy, sys
 sys.modules["labkit"] = None
 runs = []
 def trace(frame, event, argument):
-    if frame.f_code.co_name == "draw" and "runs" in frame.f_locals:
-        runs.extend(frame.f_locals["runs"])
-        sys.settrace(None)
+    if event == "return":
+        runs.append(argument)
+    if frame.f_code.co_name == "measure" and frame.f_code.co_filename.endswith("my_lab.py"):
+        return trace
 sys.settrace(trace)
 runpy.run_path("my_lab.py", run_name="__main__")
-print(json.dumps([run.samples for run in runs]))
+print(json.dumps(runs))
 """
 # Remembers the kernel's threads, and every connection that is opened from now on.
 BASELINE = """
@@ -115,9 +117,9 @@ def test_the_slider_reruns_both_experiments_once_even_if_its_cell_ran_twice(kern
         kernel,
         """
 from unittest.mock import patch
-with patch("__main__.draw", wraps=draw) as drawn:
+with patch("__main__.closing", wraps=closing) as closed:
     slider.value = 3
-assert [(run.prefetch, len(run.done)) for run in drawn.call_args.args] == [(0, 4), (3, 4)]""",
+assert [(run.prefetch, len(run.done)) for (run,), _ in closed.call_args_list] == [(0, 4), (3, 4)]""",
     )
     execute(kernel, "assert 'image/png' in output.outputs[-1]['data'], output.outputs")
     assert_nothing_is_left(kernel, opened=6)
@@ -125,7 +127,10 @@ assert [(run.prefetch, len(run.done)) for run in drawn.call_args.args] == [(0, 4
 
 @pytest.mark.parametrize(
     ("job", "error"),
-    [("1 / 0", "ZeroDivisionError"), ("(channel.basic_ack(99), work(run, channel, name))", "Exception")],
+    [
+        ("1 / 0", "ZeroDivisionError"),
+        ("channel.queue_declare('missing', passive=True)", "pika.exceptions.AMQPError"),
+    ],
     ids=["exception", "closed channel"],
 )
 def test_a_failure_in_one_thread_stops_the_others_and_reaches_the_cell(kernel, job, error):
@@ -133,8 +138,10 @@ def test_a_failure_in_one_thread_stops_the_others_and_reaches_the_cell(kernel, j
         kernel,
         f"""
 import pytest
-run = Run(1)
-with pytest.raises({error}), running(run, work, WORKERS), running(run, lambda run, channel, name: {job}, ["Cleo"]):
+with pytest.raises({error}), closing(Run(1)) as run:
+    for name in WORKERS:
+        start(run, consume, name)
+    start(run, lambda run, channel: {job})
     run.stop.wait()
 assert run.errors""",
     )
@@ -145,21 +152,12 @@ def test_the_script_has_the_latest_cells_and_edits_to_the_file_are_backed_up(ker
     script = folder / SCRIPT
     execute(kernel, CELLS["save"])
     original = script.read_text("utf-8")
-    assert original == "\n\n\n".join(PARTS) + "\n"
+    assert original == SCRIPT_TEXT
     script.write_text("# my edit\n", "utf-8")
-    execute(kernel, CELLS["run"].replace("Ben", "Zoë"))
+    execute(kernel, CELLS["measure"].replace("Ben", "Zoë"))
     execute(kernel, CELLS["save"])
     assert script.read_text("utf-8") == original.replace("Ben", "Zoë")
-    assert [path.read_text("utf-8") for path in (folder / "backups").iterdir()] == ["# my edit\n"]
-
-
-def test_parts_are_joined_in_order_and_a_missing_or_broken_one_is_named():
-    assert len(PARTS) == PART_COUNT
-    assert join_parts(["secret = 1", *reversed(PARTS)]) == "\n\n\n".join(PARTS) + "\n"
-    with pytest.raises(UsageError, match="part 11 "):
-        join_parts(PARTS[:-1])
-    with pytest.raises(UsageError, match="line 2 of part 5 "):
-        join_parts([*PARTS, "# Part 5\n%time work()"])
+    assert [path.read_text("utf-8") for path in folder.glob("my_lab_backup_*")] == ["# my edit\n"]
 
 
 @pytest.fixture(scope="module")
@@ -186,7 +184,7 @@ def stock_broker(rabbitmq, https_port, tmp_path_factory):
 def run_script(folder, management_url, **variables):
     """Run the saved script where labkit can't be imported, and return the samples of both runs."""
     process = subprocess.run(
-        [sys.executable, "-c", WITHOUT_LABKIT, management_url],
+        [sys.executable, "-c", WITHOUT_LABKIT, f"{management_url}/api"],
         cwd=folder,
         env={**os.environ, "MPLBACKEND": "agg", **variables},
         capture_output=True,
@@ -202,7 +200,7 @@ def run_script(folder, management_url, **variables):
 def test_the_script_shows_the_difference_on_a_stock_broker(stock_broker, tmp_path):
     assert "5000" in stock_broker.ctl("eval", "application:get_env(rabbit, collect_statistics_interval).")
     assert stock_broker.vhost == "/"
-    (tmp_path / SCRIPT).write_text(join_parts(PARTS), "utf-8")
+    (tmp_path / SCRIPT).write_text(SCRIPT_TEXT, "utf-8")
     unlimited, limited = run_script(tmp_path, stock_broker.management_url, AMQP_URL=stock_broker.amqp_url)
     measure = solution(unfair_seconds)["unfair_seconds"]
     assert measure(unlimited) > measure(limited) == 0
@@ -225,8 +223,10 @@ def test_the_lesson_and_its_script_work_for_a_class_account_over_tls(stock_broke
     authority = str(stock_broker.certificates.authority)
     variables |= {"LABKIT_AMQP_URL": amqps, "LABKIT_MANAGEMENT_URL": https, "LABKIT_CA": authority}
     with lesson_kernel(tmp_path, env=os.environ | variables) as kernel:
-        execute(kernel, CELLS["run"] + "\nTASKS = [0, 0]")
-        execute(kernel, "assert AMQP_URL.startswith('amqps:') and len(measure(1).done) == 2")
+        execute(kernel, CELLS["measure"] + "\nTASKS = [0, 0]")
+        execute(
+            kernel, "assert AMQP_URL.startswith('amqps:') and measure(1)[-1][1:] == (0, {'Ada': 0, 'Ben': 0})"
+        )
         printed = execute(kernel, CELLS["save"])
     assert plain.password not in str(printed) + (tmp_path / SCRIPT).read_text("utf-8")
     unlimited, limited = run_script(tmp_path, https, AMQP_URL=amqps, SSL_CERT_FILE=authority)

@@ -17,8 +17,11 @@ pytestmark = pytest.mark.realtime
 
 ASSERTIONS = {  # code to run at the end of a cell, by notebook and cell ID
     "05c_build_the_lab_yourself": {
-        "numbers": "assert sorted(name for _, name in unlimited.done) == ['Ada'] * 8 + ['Ben'] * 8",
-        "compare": "assert max(max(held.values()) for _, _, held in limited.samples) <= 1",
+        "numbers": "assert max(max(held.values()) - min(held.values()) for _, _, held in unlimited) > 1",
+    },
+    "01_round_robin": {
+        "api-fetch": "assert sorted(loads) == ['Ada', 'Ben']\n"
+        "assert sum(filter(None, loads['Ada'].values())) > sum(filter(None, loads['Ben'].values()))",
     },
     "ready_for_work": {
         "deploy": "assert ada.exit_code == 0 and [span.worker for span in run.ledger.spans()] == ['Ada']",

@@ -24,9 +24,8 @@ def reveal_kill(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> Non
     outcome = str(counts.waiting or "none")
     prediction.reveal(
         outcome,
-        "With auto_ack=True, RabbitMQ deletes a message as soon as it's delivered, and all ten were"
-        " delivered the moment Ben subscribed. From then on, the only copies were in Ben's memory. When he"
-        " was killed, the task he was working on was lost, along with all the ones he hadn't started.",
+        "With auto_ack=True, RabbitMQ delivered and deleted all ten messages the moment Ben subscribed."
+        " The only copies were in his memory, so every task he hadn't finished was lost.",
         restated=None,
     )
     claims: Claims = {

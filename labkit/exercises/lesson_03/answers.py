@@ -19,10 +19,9 @@ def reveal_kill(lab: Lab, prediction: Prediction, run: Run) -> None:
     redelivered = lesson_03.redelivered(run)
     prediction.reveal(
         len(redelivered),
-        "Nothing was lost. When Ben's process died, his connection closed, and RabbitMQ requeued every message he"
-        " hadn't acknowledged: the task he was working on and the ones he hadn't started. Ada processed them"
-        " after finishing her own tasks. So “redelivered” means that a message has been delivered before, not"
-        " necessarily that anyone has worked on it.",
+        "Nothing was lost. When Ben's connection closed, RabbitMQ requeued every message he hadn't acknowledged,"
+        " and Ada processed them. That includes tasks he hadn't started, so “redelivered” doesn't mean that anyone"
+        " has worked on a task.",
         restated=None,
     )
     delivered_to_ben = run.ledger.delivered_to("Ben")
@@ -42,10 +41,9 @@ def reveal_gap(lab: Lab, prediction: Prediction, run: Run, workers: list[Program
     sent = lesson_03.emails_sent(run, workers)
     prediction.reveal(
         lesson_03.describe_emails(sent),
-        "Ben sent email 2, but RabbitMQ never found out. To RabbitMQ, a worker that dies just after doing the"
-        " work looks exactly like one that dies just before doing it. So RabbitMQ redelivered the message, and"
-        " Ada sent email 2 again. Task 4 was redelivered too, but Ben hadn't finished it, so that email went out"
-        " only once.",
+        "Ben sent email 2, but RabbitMQ can't tell whether a worker died just before the work or just after it."
+        " So it redelivered the message, and Ada sent email 2 again. Ben hadn't finished task 4, so that email went"
+        " out only once.",
         restated=None,
     )
     claims: Claims = {

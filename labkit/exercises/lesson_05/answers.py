@@ -82,10 +82,9 @@ def reveal_where(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Does the order of the lines matter?”"""
     prediction.reveal(
         shares.how_many_each(run),
-        "A basic_qos call applies only to consumers that subscribe later on the same channel. Here the"
-        " call has no effect, and there's no error or warning. To fix it, swap the two lines in"
-        " qos_last.py.\nThe limit also has no effect with auto_ack=True: it counts unacknowledged messages, and"
-        " with automatic acknowledgement there aren't any.",
+        "A basic_qos call applies only to consumers that subscribe later on its channel, so this one silently does"
+        " nothing. Swap the two lines to fix it. The limit also has no effect with auto_ack=True, which leaves no"
+        " unacknowledged messages to count.",
         restated=None,
     )
     lesson.claims(lab, {"Ada got all six tasks": (shares.delivery_counts(run), {"Ada": 6, "Ben": 0})})

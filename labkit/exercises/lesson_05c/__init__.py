@@ -1,4 +1,4 @@
-"""Lesson 05c, build the lab yourself: the exercise, and saving the learner's script."""
+"""Lesson 05c, build the lab yourself: the exercise's checker."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import math
 
 from labkit.base.checks import is_number
 from labkit.base.words import brief
-from labkit.exercises.lesson_05c.kept_script import save_script as save_script
 from labkit.exercises.shared.call_answer import call_function
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.texts import Texts
@@ -65,6 +64,4 @@ def unfair_seconds(answer: Function) -> str:
             math.isclose(result, expected, abs_tol=0.001),
             f"Your function returned {result} instead of {expected} for these samples:\n{rows}\n{reason}",
         )
-    return (
-        "Now try it on your own runs: unfair_seconds(unlimited.samples) and unfair_seconds(limited.samples)."
-    )
+    return "Now try it on your own runs: unfair_seconds(unlimited) and unfair_seconds(measure(1))."
