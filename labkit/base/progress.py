@@ -12,7 +12,7 @@ import shutil
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from labkit.base.log import ignoring
 from labkit.base.notebook import in_notebook
@@ -83,6 +83,17 @@ def waiting(doing: str, *, shown: bool = True) -> Iterator[Wait]:
         over.set()
         if shown:
             thread.join()
+
+
+@contextlib.contextmanager
+def latest_only(doing: str, report: Callable[[str], object]) -> Iterator[Callable[[str], object]]:
+    """Yield ``report``, unless it would print in a notebook. There, each message replaces the one before it."""
+    if report is not say or not in_notebook():
+        yield report
+        return
+    with waiting(doing) as wait:
+        yield lambda message: setattr(wait, "doing", message.rstrip(".…"))
+    say(f"{wait.doing}.")
 
 
 def _show(wait: Wait, over: threading.Event) -> None:

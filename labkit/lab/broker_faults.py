@@ -12,6 +12,7 @@ from pika.exceptions import AMQPError
 
 from labkit import brokers
 from labkit.base import checks
+from labkit.base.progress import latest_only
 from labkit.brokers.connection import connect
 from labkit.errors import BrokerError, PortTakenError
 from labkit.lab.lab_session import LabSession
@@ -76,7 +77,9 @@ def _measure_outage(
     session.management.close()  # RabbitMQ would wait a second for the end of an idle HTTP connection
     try:
         if broker.can_restart:
-            take_down(timeout=timeout or brokers.START_TIMEOUT, on_progress=session.say)
+            # A line for each step would push the experiment's picture off the screen.
+            with latest_only("Restarting RabbitMQ", session.say) as report:
+                take_down(timeout=timeout or brokers.START_TIMEOUT, on_progress=report)
         else:
             session.say(
                 f"The lab doesn't control this broker, so ask its administrator to {instruction}. Waiting…"

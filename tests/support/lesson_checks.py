@@ -61,6 +61,9 @@ def check_outputs(path, notebook):
         core_ids = {cell.id for cell in core(path).cells}
         chart = next(cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)
         assert "Ben" in chart.outputs[-1].data["text/plain"] and "image/png" in chart.outputs[-1].data
+    if number_of(path) == "04":
+        (restart,) = (cell for cell in cells if cell.id == "own-run")
+        assert "".join(output.get("text", "") for output in restart.outputs).count("\n") <= 1
     if number_of(path) == "01":
         (plot,) = (cell for cell in cells if cell.id == "api-plot")
         assert ["image/png" in output.get("data", {}) for output in plot.outputs].count(True) == 1
