@@ -23,6 +23,8 @@ MASK = "***"
 DEFAULT_PASSWORD = "guest"  # no secret, and also a username and an ordinary word
 ESCAPE_SEQUENCE = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\))")
 URL_PASSWORD = re.compile(r"(://[^\s:/]*:)[^\s/]+@")
+# A traceback's folders would crowd out its file names, and reveal the author's paths in a published lesson.
+TRACEBACK_FOLDER = re.compile(r'(?<=^  File ")[^"]*[/\\]')
 
 
 class Printed(TypedDict):
@@ -72,6 +74,7 @@ class ProgramOutput:
         for secret in self._secrets:
             line = line.replace(secret, MASK)
         line = URL_PASSWORD.sub(rf"\1{MASK}@", line)
+        line = TRACEBACK_FOLDER.sub("…/", line)
         if len(line) > MAX_LINE_LENGTH:
             line = line[: MAX_LINE_LENGTH - 1] + "…"
         return plain(line)

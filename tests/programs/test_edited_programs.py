@@ -1,5 +1,6 @@
 """An edited lesson program that runs at all ends in a finished run, with a true explanation."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -122,3 +123,13 @@ def test_an_endless_requeue_loop_is_ended(lab, start, monkeypatch):
     run = lab.run(tasks.equal(1, cost=0), "tasks")
     assert run.facts.redelivered >= completion.ENDLESS_REQUEUES - 1
     assert [action.what for action in run.facts.ledger.actions] == [Action.END_LOOP]
+
+
+def test_a_redelivery_is_blamed_only_on_the_worker_that_held_the_task_before_it(lab, start):
+    lab.publish("tasks", tasks.equal(1, cost=3000))
+    ada = start({})
+    (ben,) = lab.program("worker.py", names=["Ben"], consumers="tasks")
+    for worker in (ada, ben):
+        until(lambda worker=worker: "started" in worker.output, "the task to start")
+        worker.kill()
+    assert re.findall(r"had arrived from ([\w ]+)", lab.finish().explain()) == ["Ada"]

@@ -244,6 +244,7 @@ def test_conditions_are_read_from_the_runs_description():
     numbers = {"speed_up": 0.5, "latency": 0.25, "seconds_per_dot": 0.1}
     mappings = {"strategy": {"prefetch": 1}, "speeds": {"Ada": 0.5}, "poll_intervals": {"Ada": 2}}
     about = {**texts, **numbers, **mappings, "notes": ["One", 2, " "], "baseline": True, "busy": True}
+    about["program_notes"] = ["Two", None]
     about["slots"] = {"Ada": 4, "Zoe": 0.5, "Ben": 10**9, "Cleo": "many"}
     about["queue_arguments"] = {"first": {"a": 1}, "second": {"b": 2}}
     about["workers"] = [{"name": "Zoe", "speed": 2, "crash_in": None}, {"name": "Ada", "crash_in": 3}]
@@ -260,6 +261,7 @@ def test_conditions_are_read_from_the_runs_description():
         **mappings,
         "title": "A title",
         "notes": ("One",),
+        "program_notes": ("Two",),
         "is_baseline": True,
         "busy": True,
         "queue_arguments": {"a": 1, "b": 2},

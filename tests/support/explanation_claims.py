@@ -207,7 +207,13 @@ def succeeded(truth, pairs, who):
 
 @claim("RabbitMQ redelivered TASKS to WHO, because no ack for WORD had arrived from WHO")
 def redelivery(truth, tasks, heirs, who):
-    same_pairs(within_limit(truth, "returned"), tasks, who)
+    inheritances = Counter(task for task, _ in within_limit(truth, "inherited"))
+    causes = []
+    for task, worker in within_limit(truth, "returned"):
+        inheritances[task] -= 1
+        if inheritances[task] >= 0:
+            causes.append((task, worker))
+    same_pairs(causes, tasks, who)
     same_pairs(within_limit(truth, "inherited"), tasks, heirs)
 
 

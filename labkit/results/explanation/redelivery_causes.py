@@ -57,6 +57,9 @@ def returns(facts: RunFacts) -> Iterator[str]:
     redeliveries = [successors[delivery] for delivery in returned if delivery in successors]
     heirs = names(receivers(facts, redeliveries))
     redelivered = len(trails_behind(facts, redeliveries))
+    if redelivered == len(trails):
+        # A later return that led to no redelivery isn't part of the reason.
+        returned = [delivery for delivery in returned if delivery in successors]
     holders = receivers(facts, returned)
     who = names(holders)
     if redelivered == len(trails) and len(holders) == 1 and holders == receivers(facts, redeliveries):

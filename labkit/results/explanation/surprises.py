@@ -43,7 +43,7 @@ def mistakes(facts: RunFacts) -> Iterator[str]:
         first, _, second = as_plain_text(methods).partition(" ")
         what = f"called `{first}` and then `{second}` for the same message"
         if first == second == "basic_ack":
-            what = "acknowledged the same message twice"
+            what = "acknowledged a message twice"
         yield f"{names(programs)} {what}, but each delivery can only be answered once"
     for queue, programs in _notices(facts, NoticeKind.SECOND_SUBSCRIPTION).items():
         yield (
