@@ -153,10 +153,10 @@ class Prediction:
         parts["What happened"] = self._as_text(outcome)
         boxes = "".join(
             f'<div><span style="opacity:.75; margin-right:.3em">{title}</span> '
-            f'<b style="font-size:1.3em">{html.escape(value)}</b></div>'
+            f'<b style="font-size:1.2em">{html.escape(value)}</b></div>'
             for title, value in parts.items()
         )
-        inside = f'<div style="display:flex; flex-wrap:wrap; gap:0 2em; margin:.4em 0">{boxes}</div>'
+        inside = f'<div style="display:flex; flex-wrap:wrap; gap:0 1.5em; margin:.4em 0">{boxes}</div>'
         return [f"  {title}: {value}" for title, value in parts.items()], inside
 
     def _as_text(self, answer: Any) -> str:

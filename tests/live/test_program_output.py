@@ -26,6 +26,7 @@ def output_of(data, folder):
 def test_lines_are_plain_text_without_passwords(tmp_path):
     expected = {
         b"\x1b[31mred\x1b[0m\r": "red",
+        b'  File "/home/me/worker.py", line 9': '  File "…/worker.py", line 9',
         b"10%\r100%": "100%",
         b"\xff\x00": "\ufffd·",
         b"s3/cret s3%2Fcret": "*** ***",
