@@ -86,14 +86,15 @@ def waiting(doing: str, *, shown: bool = True) -> Iterator[Wait]:
 
 
 @contextlib.contextmanager
-def latest_only(doing: str, report: Callable[[str], object]) -> Iterator[Callable[[str], object]]:
-    """Yield ``report``, unless it would print in a notebook. There, each message replaces the one before it."""
+def latest_only(report: Callable[[str], object]) -> Iterator[Callable[[str], object]]:
+    """Yield ``report``, unless it would print in a notebook. There, only the last message is printed."""
     if report is not say or not in_notebook():
         yield report
         return
-    with waiting(doing) as wait:
-        yield lambda message: setattr(wait, "doing", message.rstrip(".…"))
-    say(f"{wait.doing}.")
+    messages: list[str] = []
+    yield messages.append
+    if messages:
+        say(messages[-1])
 
 
 def _show(wait: Wait, over: threading.Event) -> None:

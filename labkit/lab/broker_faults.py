@@ -78,7 +78,7 @@ def _measure_outage(
     try:
         if broker.can_restart:
             # A line for each step would push the experiment's picture off the screen.
-            with latest_only("Restarting RabbitMQ", session.say) as report:
+            with latest_only(session.say) as report:
                 take_down(timeout=timeout or brokers.START_TIMEOUT, on_progress=report)
         else:
             session.say(

@@ -249,6 +249,7 @@ class Lab:
             PortTakenError: The broker came back on different ports, because another program took one of its ports.
         """
         with waiting("Restarting RabbitMQ", shown=self.progress):
+            self._experiment.missing.record_unroutable()
             return broker_faults.restart(self._session, self._lanes, timeout)
 
     @abandon_if_interrupted
@@ -259,6 +260,7 @@ class Lab:
         declared more recently. Remote brokers, ``timeout`` and errors are handled as in ``restart_broker``.
         """
         with waiting("Killing RabbitMQ and starting it again", shown=self.progress):
+            self._experiment.missing.record_unroutable()
             return broker_faults.kill(self._session, self._lanes, timeout)
 
     @abandon_if_interrupted

@@ -218,26 +218,44 @@ class MissingTasks:
 
         A program can publish to a queue that the experiment doesn't use, or to one that doesn't exist.
         """
-        by_queue: defaultdict[str, list[str]] = defaultdict(list)
-        for task_id in waiting:
-            by_queue[self._ledger.routing.queue_of.get(task_id, "")].append(task_id)
         accounted: set[str] = set()
-        for queue in by_queue.keys() - {""}:
+        for queue, task_ids in self._by_queue(waiting).items():
             with ignoring(BrokerError):
-                if self._is_accounted_for(queue, by_queue[queue]):
-                    accounted.update(by_queue[queue])
+                if self._is_accounted_for(queue, task_ids):
+                    accounted.update(task_ids)
         return [task_id for task_id in waiting if task_id not in accounted]
+
+    def record_unroutable(self) -> None:
+        """Record the tasks that were published to a missing queue. After a restart, they would look lost."""
+        for queue, task_ids in self._by_queue(self._ledger.task_ids(Outcome.WAITING)).items():
+            if queue in self._queues:
+                continue
+            with ignoring(BrokerError):
+                try:
+                    self._session.depth(queue)
+                except QueueMissingError:
+                    self._record_if_unroutable(queue, task_ids)
+
+    def _by_queue(self, task_ids: list[str]) -> dict[str, list[str]]:
+        by_queue = defaultdict(list)
+        for task_id in task_ids:
+            if queue := self._ledger.routing.queue_of.get(task_id):
+                by_queue[queue].append(task_id)
+        return by_queue
+
+    def _record_if_unroutable(self, missing_queue: str, task_ids: list[str]) -> bool:
+        if missing_queue in (self._before or {}) or not never_existed(missing_queue, self._ledger):
+            return False
+        for task_id in task_ids:
+            self._ledger.record(fate_of(1, Clues(no_such_queue=True)), task_id, note=NO_SUCH_QUEUE)
+        self._ledger.message_ids.emptied(missing_queue)
+        return True
 
     def _is_accounted_for(self, queue: str, task_ids: list[str]) -> bool:
         try:
             ready = self._session.depth(queue)[0]
         except QueueMissingError:
-            if queue in (self._before or {}) or not never_existed(queue, self._ledger):
-                return False
-            for task_id in task_ids:
-                self._ledger.record(fate_of(1, Clues(no_such_queue=True)), task_id, note=NO_SUCH_QUEUE)
-            self._ledger.message_ids.emptied(queue)
-            return True
+            return self._record_if_unroutable(queue, task_ids)
         if queue in self._queues:
             return False
         # If there are too few, the tap may already have found out which ones have left.

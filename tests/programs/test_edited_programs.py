@@ -7,8 +7,11 @@ import pytest
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import Run, tasks
-from labkit.lab import completion
+from labkit.errors import ProgramError
+from labkit.lab import broker_faults, completion
+from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
+from labkit.tap import missing_tasks
 
 CONNECT = """\
 import os, sys, time, pika
@@ -133,3 +136,21 @@ def test_a_redelivery_is_blamed_only_on_the_worker_that_held_the_task_before_it(
         until(lambda worker=worker: "started" in worker.output, "the task to start")
         worker.kill()
     assert re.findall(r"had arrived from ([\w ]+)", lab.finish().explain()) == ["Ada"]
+
+
+def test_messages_for_a_missing_queue_are_not_blamed_on_a_restart(lab, start, monkeypatch):
+    # The tap's periodic check would find them too, unless they were published just before the restart.
+    monkeypatch.setattr(missing_tasks, "INTERVAL", FOREVER)
+    monkeypatch.setattr(broker_faults, "restart", lambda *_: lab.ledger.record(Kind.BROKER_DOWN))
+    start({'"tasks"': '"task_queue"', "    PAUSE": "connection.close()"}, "producer.py").wait(PATIENCE)
+    until(lambda: lab.ledger.counts().waiting == 10, "the tap to see every message")
+    lab.restart_broker()
+    assert any(lab.ledger.events({Kind.BROKER_DOWN}))
+    lab.ledger.record(Kind.BROKER_UP)
+    assert len(lab.finish().ledger.task_ids(Outcome.UNROUTABLE)) == 10
+
+
+def test_the_copy_that_cannot_subscribe_is_named(lab, start):
+    start({'"tasks", work': '"tasks", work, exclusive=True'})
+    with pytest.raises(ProgramError, match=r"(?s)Ben.*403"):
+        lab.program("worker.py", names=["Ben"], consumers="tasks")

@@ -184,7 +184,9 @@ def non_durable(truth, tasks):
     same_pairs(truth.log["non-durable"], tasks)
 
 
-@claim("The queue was durable, but TASKS had been published without `delivery_mode=2`, and a classic [a-z ]+")
+@claim(
+    "The queue was durable, but TASKS had been published without the `delivery_mode=2` property, and a classic [a-z ]+"
+)
 def transient(truth, tasks):
     same_pairs(truth.log["transient"], tasks)
 

@@ -43,7 +43,7 @@ _SENTENCES = {
     Removal.GIVEN_UP: "{tasks.subject} {tasks.was} dead-lettered because {who} gave up on {tasks.it}",
     Removal.NON_DURABLE_QUEUE: ("The queue wasn't durable, so the restart deleted it, along with {tasks}"),
     Removal.TRANSIENT_MESSAGE: (
-        "The queue was durable, but {tasks} had been published without `delivery_mode=2`, and a classic queue"
+        "The queue was durable, but {tasks} had been published without the `delivery_mode=2` property, and a classic queue"
         " discards such transient messages in a restart"
     ),
     Removal.UNCONFIRMED: (
