@@ -14,13 +14,14 @@ import pika
 import labkit.tap
 from labkit.base import checks
 from labkit.base.log import ignoring
+from labkit.base.notebook import in_notebook
 from labkit.base.waiting import POLL_INTERVAL
 from labkit.base.words import plural
 from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.intake import queue_names
 from labkit.clients.producer import Producer
 from labkit.clients.worker import State, Worker
-from labkit.errors import CancelledError, WaitTimeoutError
+from labkit.errors import BrokenProgramError, CancelledError, WaitTimeoutError
 from labkit.lab import retry_queues
 from labkit.lab.fault_schedule import Fault
 from labkit.lab.final_depths import FinalDepths
@@ -33,6 +34,7 @@ from labkit.loads import LoadSampler
 from labkit.management.api_objects import POLLED_QUEUE
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import Programs
+from labkit.programs.suspicions import show_warning
 from labkit.tasks import Task
 
 STOP_TIMEOUT = 1.0  # seconds in which workers may finish their task when the experiment ends
@@ -308,10 +310,14 @@ class Experiment:
             return retry_queues.replay(channel, self.ledger, parked, to)
 
     def wait_until(self, condition: Callable[[], object], description: str, timeout: float) -> None:
-        """Wait until the condition is true, but fail early if a program's bug has left the experiment stuck."""
-        self._session.wait_until(
-            condition, description, timeout, self.state, self.programs.probes.raise_if_stuck
-        )
+        """Wait until the condition is true, or a program's bug has left the experiment stuck; see ``Lab.wait``."""
+        check = self.programs.probes.raise_if_stuck
+        try:
+            self._session.wait_until(condition, description, timeout, self.state, check)
+        except BrokenProgramError:
+            if not in_notebook():
+                raise
+            show_warning(f"The lab stopped waiting for {description}.", "The experiment continues.")
 
     def state(self) -> str:
         """Return a sentence that says what each worker and program is doing, and which producers have failed.

@@ -1028,7 +1028,8 @@ class Lab:
 
         Raises:
             WaitTimeoutError: The condition didn't become true in time.
-            BrokenProgramError: A program has a bug, and the experiment is stuck. See ``program``.
+            BrokenProgramError: A program has a bug, and the experiment is stuck. See ``program``. A notebook shows a
+                warning instead, so that the mistake can play out.
         """
         checks.function("The condition", condition)
         with waiting(f"Waiting for {description}", shown=self.progress):

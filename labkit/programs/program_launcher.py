@@ -365,7 +365,7 @@ class Programs:
         if failed_to_connect(exited.output):
             what = f"{name} couldn't connect to RabbitMQ."
             do = _address_hint(environment) + do
-        if len(self.by_name) > 1:
+        if len(self.launched) > 1:
             what += f" This was the process named {exited.name}."
         return ProgramError(what, do=do, name=exited.name, exit_code=status, output=exited.output)
 

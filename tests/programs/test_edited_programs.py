@@ -154,3 +154,12 @@ def test_the_copy_that_cannot_subscribe_is_named(lab, start):
     start({'"tasks", work': '"tasks", work, exclusive=True'})
     with pytest.raises(ProgramError, match=r"(?s)Ben.*403"):
         lab.program("worker.py", names=["Ben"], consumers="tasks")
+
+
+def test_a_notebook_moves_on_from_a_wait_that_a_missing_ack_has_left_stuck(lab, start, monkeypatch):
+    monkeypatch.setattr("labkit.lab.experiment.in_notebook", lambda: True)
+    lab.publish("tasks", tasks.equal(3, cost=0))
+    ada = start({ACK: ""})
+    lab.wait(lambda: lab.ledger.acknowledged_by("Ada"), "an ack", timeout=PATIENCE)
+    ada.kill()
+    assert lab.finish().counts.waiting == 3

@@ -43,8 +43,8 @@ _SENTENCES = {
     Removal.GIVEN_UP: "{tasks.subject} {tasks.was} dead-lettered because {who} gave up on {tasks.it}",
     Removal.NON_DURABLE_QUEUE: ("The queue wasn't durable, so the restart deleted it, along with {tasks}"),
     Removal.TRANSIENT_MESSAGE: (
-        "The queue was durable, but {tasks} had been published without the `delivery_mode=2` property, and a classic queue"
-        " discards such transient messages in a restart"
+        "The queue was durable, but {tasks} had been published without the `delivery_mode=2` property, and a"
+        " classic queue discards such transient messages in a restart"
     ),
     Removal.UNCONFIRMED: (
         "RabbitMQ hadn't confirmed {tasks} when it went down, so there was no guarantee that {tasks.they} had reached"
