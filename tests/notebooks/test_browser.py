@@ -248,14 +248,14 @@ def test_shift_enter_shows_each_result_and_leaves_scrolling_to_a_user_who_scroll
     page.keyboard.press("Shift+Enter")
     wait_until_on_screen(page.locator("#tall"), edges=(True, False))
     page.keyboard.press("Shift+Enter")
-    wait_until_on_screen(page.get_by_text("Because.", exact=True))
+    wait_until_on_screen(page.locator(".jp-OutputArea").get_by_text("Because."))
     for name in ("folded question", "folded outcome"):
         assert steps[name].locator(".jp-InputPlaceholder").is_visible()
 
     # Running the experiment again removes the outcome of its previous run.
     steps["tall"].locator(".jp-InputPrompt").first.click()
     page.keyboard.press("Control+Enter")
-    page.get_by_text("Because.", exact=True).wait_for(state="detached", timeout=READY)
+    page.locator(".jp-OutputArea").get_by_text("Because.").wait_for(state="detached", timeout=READY)
     assert page.locator(".labkit-choice").count() == 1
 
 

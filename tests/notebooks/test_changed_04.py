@@ -7,7 +7,7 @@ from support.changed_lessons import SLOW_IO_THREAD, YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 
-CHART = "repr(charts.survival(survived))"
+CHART = "str(charts.survival(survived))"
 
 
 @pytest.fixture(scope="module")

@@ -199,7 +199,7 @@ def test_a_lesson_and_its_terminal_work_while_python_skips_every_pth_file(clone_
     with pth_files_skipped(clone / ".venv"), start(clone_and_variables) as program:
         any_jupyter.visit(page, addresses(program, COLD)[0])
         any_jupyter.run_lesson(page)
-        any_jupyter.in_new_terminal(page, "python producer.py", "published email 2")
+        any_jupyter.in_new_terminal(page, "python worker.py", "Waiting for tasks")
         program.interrupt()
         assert program.end(120) == 0
 

@@ -222,7 +222,7 @@ def test_a_lesson_runs_by_the_usual_route_with_its_link_and_its_terminal(usual):
     jupyter.command(page, "docmanager:save")
     link = re.search(r'href="(/labkit/management/[^"]+)', str(notebook))[1]
     assert "RabbitMQ Management" in page.request.get(usual.url + link).text()
-    jupyter.in_new_terminal(page, "python producer.py", "published email 2")
+    jupyter.in_new_terminal(page, "python worker.py", "Waiting for tasks")
 
 
 def test_a_stock_server_refuses_strangers_but_keeps_voila_working(usual):

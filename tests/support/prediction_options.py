@@ -4,6 +4,8 @@ import itertools
 import re
 
 from labkit.base.machine_load import TOO_BUSY
+from labkit.lesson.changes import PAUSED
+from support import undecided
 
 ASKED = "Predict: "
 # By lesson and outcome cell: the results between two options, which depend on the speed of the computer or on the
@@ -36,6 +38,9 @@ def mismatches(number, notebook):
             question, *lines = text.split("\n")
             if question.startswith(ASKED) and lines:
                 offered[question.removeprefix(ASKED)] = _possible_lines(lines)
+            elif question.startswith(PAUSED):  # the machine stalled, so the runner repeats this section
+                undecided.note_cell(cell.id)
+                revealed.update(list(offered)[-1:])
             elif question in offered:
                 revealed.add(question)
                 if TOO_BUSY not in "".join(texts):
