@@ -72,6 +72,8 @@ def execute(kernel, source):
 def lesson_kernel(folder, **settings):
     """Yield a kernel that has run the lesson's definitions, but none of its experiments."""
     with kernel_of(client_of(nbformat.read(BUILD_LESSON, as_version=4), folder), **settings) as kernel:
+        # nbclient imitates an Output widget by writing to the socket that it awaits a reply on, and can miss the reply.
+        kernel.widget_registry = {}
         for source in (CELLS["setup"], *PARTS, CELLS["addresses"], BASELINE):
             execute(kernel, source)
         yield kernel
@@ -113,7 +115,7 @@ def test_the_slider_reruns_both_experiments_once_even_if_its_cell_ran_twice(kern
     execute(kernel, "TASKS = [0.1] * 4")
     execute(kernel, CELLS["slider"])
     execute(kernel, CELLS["slider"])
-    execute(
+    outputs = execute(
         kernel,
         """
 from unittest.mock import patch
@@ -121,7 +123,7 @@ with patch("__main__.closing", wraps=closing) as closed:
     slider.value = 3
 assert [(run.prefetch, len(run.done)) for (run,), _ in closed.call_args_list] == [(0, 4), (3, 4)]""",
     )
-    execute(kernel, "assert 'image/png' in output.outputs[-1]['data'], output.outputs")
+    assert "image/png" in outputs[-1].data
     assert_nothing_is_left(kernel, opened=6)
 
 
