@@ -13,6 +13,7 @@ from labkit.ledger.notices import NoticeKind
 from labkit.loads import patterns, total
 from labkit.loads.curve import Curve, Peak
 from labkit.loads.series import LoadSeries
+from labkit.loads.uneven import uneven_load
 
 MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second
@@ -96,8 +97,8 @@ def finding(run: ChartInput, series: LoadSeries) -> str:
         return title
     return (
         _backlog_in_queue(run, series)
+        or _uneven_load(run, series)
         or _own_backlog(series)
-        or _imbalance(run, series)
         or _highest_load(run, series)
     )
 
@@ -221,16 +222,10 @@ def _own_backlog(series: LoadSeries) -> str:
     return f"{title}, own queue included" if worker in series.own else title
 
 
-def _imbalance(run: ChartInput, series: LoadSeries) -> str:
-    found = patterns.imbalance(series)
-    if found is None:
-        return ""
-    least = f"at most {found.at_most:,}" if found.at_most else "none"
-    title = f"{called(found.busiest)} held at least {found.at_least:,} tasks while {called(found.idlest)} held {least}"
-    totals = {load.delivered for load in run.loads.final.values()}
-    if len(totals) == 1 and 0 not in totals and _has_totals(run):
-        return f"Despite equal totals, {title}"
-    return f"For a time, {title}"
+def _uneven_load(run: ChartInput, series: LoadSeries) -> str:
+    uneven = uneven_load(series)
+    # A worker that acknowledges first still has a task when the API says that it has none.
+    return f"In {uneven.clause('tasks')}" if uneven.is_lasting and not acks_early(run) else ""
 
 
 def _highest_load(run: ChartInput, series: LoadSeries) -> str:

@@ -32,6 +32,7 @@ class LoadSeries:
 
     Attributes:
         lag: How old the API's numbers can be.
+        samples: The sample at each of the ``times``.
         is_counted: True if every worker's curve is as fresh as the API's counters.
         handover: The tasks that were redelivered because workers disconnected, if there were any.
         queues: Each queue with its consumers. If the run didn't record them, this and the next three are empty.
@@ -52,13 +53,14 @@ class LoadSeries:
         self._all_times = [sample.time - origin for sample in samples]
         self._skipped = bisect.bisect_left(self._all_times, 0.0)
         self.times = self._all_times[self._skipped :]
+        self.samples = samples[self._skipped :]
         self.duration = max(self.times, default=0.0)
         # Runs from earlier releases only have the number of ready messages that the lab asked for over AMQP.
         self.ready_from_api = loads.statistics_age is not None
-        self.ready = self._ready_curve(samples[self._skipped :])
+        self.ready = self._ready_curve(self.samples)
         self.is_counted = True
         self.handover = None if scrolls else find_handover(loads)  # its totals would span many disconnects
-        self._first_counted = self._first_counted_delivery(samples[self._skipped :])
+        self._first_counted = self._first_counted_delivery(self.samples)
         self._totals_are_complete = (
             loads.total is not None and 0 < loads.total.delivered <= total(loads.final.values()).delivered
         )

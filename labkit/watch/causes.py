@@ -6,14 +6,14 @@ No fix may discard messages. A message that keeps failing is moved to a dead-let
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from labkit.base.words import duration
+from labkit.base.words import duration, plural
 from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import MAX_CAUSES, Cause
 from labkit.watch.readings import MAX_LAG
-from labkit.watch.windows import climbs
+from labkit.watch.windows import climbs, has_drained
 
 Causes = tuple[Cause, ...]
 
@@ -178,15 +178,16 @@ def has_short_timeout(evidence: QueueEvidence) -> bool:
     return evidence.consumer_timeout is not None and evidence.consumer_timeout <= SHORT_TIMEOUT
 
 
-def standstill(evidence: QueueEvidence, *, keeps_receiving: bool) -> Causes:
-    """Return why workers may hold messages without acknowledging any."""
+def standstill(evidence: QueueEvidence, names: Sequence[str], *, keeps_receiving: bool) -> Causes:
+    """Return why these workers may hold messages without acknowledging any."""
     if _is_dramatiq_delay(evidence):
-        return (_delayed(evidence),)
+        return (delayed(evidence),)
     is_celery = "Celery" in evidence.clients
     workers = evidence.now.workers.values()
     holds_one = all(worker.load.unacknowledged <= 1 for worker in workers) or all(
         consumer.prefetch == 1 for consumer in evidence.now.subscriptions
     )
+    acknowledges = bool(names) and all(has_drained(evidence.histories.get(name, ())) for name in names)
     is_waiting_for_more = not evidence.windows_are_full and not keeps_receiving and not holds_one
     return best(
         any(worker.uncommitted for worker in workers) and UNCOMMITTED,
@@ -194,12 +195,12 @@ def standstill(evidence: QueueEvidence, *, keeps_receiving: bool) -> Causes:
         is_celery
         and not holds_one
         and (not evidence.now.ready or not evidence.finished[-1])
-        and _delayed(evidence),
+        and delayed(evidence),
         (is_celery or holds_one) and HANGS,
         is_celery and CELERY_RATE_LIMIT,
-        is_celery and _delayed(evidence),
-        is_waiting_for_more and OPEN_BATCH,
-        SKIPPED_ACK,
+        is_celery and delayed(evidence),
+        is_waiting_for_more and acknowledges and OPEN_BATCH,
+        (holds_one or not acknowledges) and SKIPPED_ACK,
         HANGS,
         not holds_one and OPEN_BATCH,
     )
@@ -208,7 +209,7 @@ def standstill(evidence: QueueEvidence, *, keeps_receiving: bool) -> Causes:
 def piling_up(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
     """Return why workers may hold more and more messages, although they acknowledge some."""
     if _is_dramatiq_delay(evidence):
-        return (_delayed(evidence),)
+        return (delayed(evidence),)
     is_unlimited = any(map(evidence.has_no_limit, evidence.active))
     is_small_share = arrived - finished < finished / 2
     too_slow = Cause(
@@ -220,7 +221,9 @@ def piling_up(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes
     )
     return best(
         climbs([reading.consumers for reading in evidence.readings]) and LEAKED_CONSUMERS,
-        "Celery" in evidence.clients and _delayed(evidence),
+        "Celery" in evidence.clients and delayed(evidence),
+        late_limit(evidence),
+        *_vanished(evidence),
         is_small_share and "Celery" not in evidence.clients and SKIPPED_ACK,
         too_slow,
         SKIPPED_ACK,
@@ -232,7 +235,7 @@ def long_held(evidence: QueueEvidence) -> Causes:
     """Return why workers may keep holding some messages while they finish others quickly."""
     return best(
         evidence.has_consumers_sharing_a_channel and LEAKED_CONSUMERS,
-        holds_delayed(evidence) and _delayed(evidence),
+        holds_delayed(evidence) and delayed(evidence),
         HANGS,
         SKIPPED_ACK,
     )
@@ -273,30 +276,18 @@ def too_slow(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
     return best(
         bool(evidence.queue and evidence.queue.setting("single-active-consumer")) and standby,
         evidence.is_polled and polling,
+        *_vanished(evidence),
         bool(evidence.batch_size) and batches,
         is_celery and turnover >= SLOW_TURNOVER and CELERY_RATE_LIMIT,
         not evidence.now.consumers and not evidence.is_polled and ON_DEMAND,
         capacity,
-        is_celery and _delayed(evidence),
+        is_celery and delayed(evidence),
         is_celery and CELERY_RATE_LIMIT,
         not is_celery
         and any(0 < worker.load.prefetch <= MAX_LOW_PREFETCH for worker in active)
         and low_prefetch,
         held > len(active) and not is_celery and SKIPPED_ACK,
     )
-
-
-def hoarding(evidence: QueueEvidence, *, is_moving: bool) -> Causes:
-    """Return why one worker may hold many messages while another has none."""
-    prefetch = Cause(
-        "Its prefetch count is too high or unlimited, so messages wait in its buffer, out of the others' reach.",
-        "Its log shows fewer tasks in progress than it holds.",
-        with_setting("Set the prefetch count to what a worker can process at once.", PREFETCH, evidence),
-    )
-    eta = holds_delayed(evidence) and _delayed(evidence)
-    if is_moving:
-        return best(prefetch, eta, IN_PROGRESS, SKIPPED_ACK)
-    return best(eta, IN_PROGRESS, prefetch, SKIPPED_ACK)
 
 
 def requeueing(evidence: QueueEvidence, *, may_never_succeed: bool) -> Causes:
@@ -338,6 +329,8 @@ def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> C
     if evidence.delivery_limit is not None:
         fix = "Fix the crash, and lower the prefetch count so that fewer good messages are returned along with it."
         crash = replace(CRASH, fix=fix)
+    if evidence.lapsed >= max(1, len(evidence.departures)):
+        return _vanished(evidence)
     is_planned = is_keeping_up and finished > 0
     return best(
         timed_out,
@@ -354,6 +347,8 @@ def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> C
 
 def no_workers(evidence: QueueEvidence, *, is_parking: bool, may_delay: bool, has_let_any_go: bool) -> Causes:
     """Return why nothing may be consuming from a queue."""
+    if evidence.lapsed:
+        return _vanished(evidence)
     left_messages = evidence.counts[-1].delivered > evidence.finished[-1]
     timeout = evidence.consumer_timeout
     return best(
@@ -374,6 +369,36 @@ def no_workers(evidence: QueueEvidence, *, is_parking: bool, may_delay: bool, ha
     )
 
 
+def late_limit(evidence: QueueEvidence) -> Cause | None:
+    """Return why a worker's prefetch count has no effect, if it has none."""
+    limit = max((each.late_limit for each in evidence.workers.values() if not each.automatic), default=0)
+    late = Cause(
+        f"A worker sets its prefetch count after it subscribes, which is too late. Its channel has a count of"
+        f" {limit:,}, but its consumer has none.",
+        "Look at the order of the two calls in its code.",
+        "Set the prefetch count (basic_qos) before you subscribe (basic_consume), and restart the worker.",
+    )
+    return late if limit else None
+
+
+def _vanished(evidence: QueueEvidence) -> Causes:
+    """Return why there may be fewer workers than at the start of the watch, if there are."""
+    if evidence.lapsed:
+        timeout = evidence.consumer_timeout
+        still_open = f"{plural(evidence.lapsed, 'worker')} lost a channel but stayed connected."
+        return best(
+            timeout is not None and timeout <= SHORT_TIMEOUT and _timed_out(evidence, timeout),
+            replace(CHANNEL_ERROR, summary=f"{still_open} {CHANNEL_ERROR.summary}"),
+            NOT_RESUBSCRIBED,
+        )
+    gone = Cause(
+        f"The queue has lost {evidence.vanished:,} of its {evidence.vanished + evidence.now.consumers:,} consumers.",
+        "Look for crashes in their logs, and at your deployment or autoscaler.",
+        "Find out why they left, and bring them back.",
+    )
+    return best(bool(evidence.vanished and evidence.now.consumers) and gone)
+
+
 def _workers_needed(evidence: QueueEvidence, arrived: int, finished: int) -> str:
     count = len(evidence.active)
     if not count or not arrived > finished > 0 or evidence.now.unlisted:
@@ -382,7 +407,8 @@ def _workers_needed(evidence: QueueEvidence, arrived: int, finished: int) -> str
     return f" At these rates, it would take roughly {needed:,} workers instead of {count:,} to keep up."
 
 
-def _delayed(evidence: QueueEvidence) -> Cause:
+def delayed(evidence: QueueEvidence) -> Cause:
+    """Return why the workers' framework may be holding tasks on purpose."""
     timeout = evidence.consumer_timeout
     risk = (
         f" Any that are held for over {whole_seconds(timeout)} hit the consumer timeout." if timeout else ""

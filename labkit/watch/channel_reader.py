@@ -21,7 +21,8 @@ COUNTERS = ",".join(
     f"message_stats.{counter}" for counter in ("publish", "deliver", "deliver_no_ack", "ack", "redeliver")
 )
 CHANNEL_COLUMNS = (
-    f"name,vhost,messages_unacknowledged,consumer_count,global_prefetch_count,acks_uncommitted,{COUNTERS}"
+    "name,vhost,messages_unacknowledged,consumer_count,prefetch_count,global_prefetch_count,acks_uncommitted,"
+    + COUNTERS
 )
 CONNECTION_COLUMNS = "name,user_provided_name,client_properties,state,timeout"
 MAX_FILTER_LENGTH = 1024  # characters; RabbitMQ refuses a longer name filter from 4.2.6 on
@@ -36,9 +37,14 @@ ConsumersByQueue = Mapping[QueueId, Sequence[Consumer]]
 
 
 class ChannelReader:
-    """A reader that remembers connections, and channels that have consumed from a queue."""
+    """A reader that remembers connections, and channels that have consumed from a queue.
+
+    Attributes:
+        lapsed: For each queue, the open connections whose channels on it have all closed.
+    """
 
     def __init__(self, api: Management) -> None:
+        self.lapsed: dict[QueueId, set[str]] = {}
         self._api = api
         self._connections: dict[str, Connection] = {}
         self._holders: set[str] = set()  # names of connections
@@ -62,6 +68,7 @@ class ChannelReader:
                 if consumer.channel:
                     by_channel[queue].setdefault(consumer.channel, []).append(consumer)
         rows = self._rows("channels", set().union(*by_channel.values()), CHANNEL_COLUMNS)
+        self._update_lapsed(by_channel, rows)
         new = self._update_connections(set(map(_connection_name, rows)) | self._holders, has_alarm)
         if any(client.product == CELERY_LIBRARY and not client.user_provided_name for client in new):
             self._name_celery_workers(all_consumers())
@@ -87,6 +94,18 @@ class ChannelReader:
             for vhost, counts in held.items()
         }
 
+    def _update_lapsed(
+        self, channels: Mapping[QueueId, Collection[str]], still_open: Collection[str]
+    ) -> None:
+        missing = {}
+        for queue, names in channels.items():
+            known = self.lapsed.get(queue, set()).union(
+                map(_connection_name, self._open_channels.get(queue, ()))
+            )
+            missing[queue] = known - {_connection_name(name) for name in names if name in still_open}
+        connected = self._rows("connections", set().union(*missing.values()), "name")
+        self.lapsed = {queue: names & connected.keys() for queue, names in missing.items()}
+
     def _label(self, connection: str) -> str:
         client = self._connections.get(connection)
         return (client.user_provided_name if client else "") or connection.partition(" -> ")[0]
@@ -107,7 +126,10 @@ class ChannelReader:
             counts = replace(Channel.read(row, {}, consumers), prefetch=prefetch)
             published = integer_at(row, "message_stats", "publish")
             uncommitted = integer_at(row, "acks_uncommitted")
-            yield ConsumingChannel(counts, tuple(consumers), client, shared, published, uncommitted)
+            late_limit = integer_at(row, "prefetch_count") if consumers and not prefetch else 0
+            yield ConsumingChannel(
+                counts, tuple(consumers), client, shared, published, uncommitted, late_limit
+            )
 
     def _update_connections(self, names: set[str], has_alarm: bool) -> list[Connection]:
         """Look up the connections that are new or may have changed, and forget the rest. Return the new ones."""

@@ -15,11 +15,28 @@ from dataclasses import replace
 from typing import Literal, NamedTuple
 
 from labkit.base.words import duration, plural
-from labkit.watch import flow_symptoms, loss_symptoms, setting_symptoms, worker_symptoms
+from labkit.management.api_objects import DEFAULT_AGE
+from labkit.watch import (
+    causes,
+    flow_symptoms,
+    loss_symptoms,
+    setting_symptoms,
+    uneven_symptoms,
+    worker_symptoms,
+)
 from labkit.watch.evidence import QueueEvidence
-from labkit.watch.findings import QueueFinding
+from labkit.watch.findings import Incidents, Problem, QueueFinding
 from labkit.watch.readings import MAX_LAG, QueueReading
-from labkit.watch.windows import TREND, WINDOW, backlog, last_window, queue_counts, throughout
+from labkit.watch.windows import (
+    SUSTAINED,
+    TREND,
+    WINDOW,
+    backlog,
+    has_drained,
+    last_window,
+    queue_counts,
+    throughout,
+)
 
 Health = Literal["warning", "unsure", "unchecked", "healthy", "delaying", "idle"]
 
@@ -33,12 +50,15 @@ class QueueVerdict(NamedTuple):
     sentence: str
 
 
-def diagnose(readings: Sequence[QueueReading], longest_task: float | None = None) -> list[QueueFinding]:
+def diagnose(
+    readings: Sequence[QueueReading], longest_task: float | None = None, statistics_age: float = DEFAULT_AGE
+) -> list[QueueFinding]:
     """Return what applies as of the last of these readings, which must have no gap between them.
 
     Args:
         readings: The readings, oldest first.
         longest_task: The most seconds that a healthy worker needs for one task, if that is known.
+        statistics_age: How old the broker's statistics can be, in seconds.
     """
     if not readings:
         return []
@@ -57,33 +77,81 @@ def diagnose(readings: Sequence[QueueReading], longest_task: float | None = None
         # Most queues of a large broker are empty and quiet.
         is_quiet = evidence.queue and evidence.queue == readings[0].queue and not backlog(evidence.now)
         if not is_quiet:
-            findings += _message_findings(evidence)
+            findings += _message_findings(evidence, statistics_age)
     return [finding for finding in findings if finding]
 
 
-def _message_findings(evidence: QueueEvidence) -> list[QueueFinding | None]:
-    """Return what is happening to the messages. A symptom that only follows from another one is left out."""
+def _message_findings(evidence: QueueEvidence, statistics_age: float) -> list[QueueFinding | None]:
+    """Return what is happening to the messages, with one finding for each incident."""
     dropped = loss_symptoms.dropped(evidence)
     rejected = loss_symptoms.rejected(evidence)
     redelivered = flow_symptoms.redelivered(evidence)
     stranded = worker_symptoms.stranded(evidence)
-    hoarding = worker_symptoms.hoarding(evidence)
-    findings = [dropped, rejected, redelivered, stranded, hoarding]
     if any(worker.blocked for worker in evidence.now.workers.values()):
-        return findings
+        return [dropped, rejected, redelivered, stranded]
     no_workers = flow_symptoms.no_workers(evidence)
     silence = flow_symptoms.standstill(evidence)
-    if silence and _is_circulating(evidence):
-        silence = replace(silence, warning=False, is_over=True) if rejected or redelivered else None
+    is_circulating = silence is not None and _is_circulating(evidence)
+    if silence and is_circulating:
+        silence = replace(silence, warning=False) if rejected or redelivered else None
     silence = silence or worker_symptoms.silent_workers(evidence)
-    findings += [no_workers, silence, worker_symptoms.republishing(evidence)]
-    findings += [worker_symptoms.prefetched_priorities(evidence), flow_symptoms.stopped_arriving(evidence)]
+    uneven = uneven_symptoms.uneven(evidence, statistics_age)
     behind = flow_symptoms.falling_behind(evidence)
-    explanations = (dropped, rejected, redelivered, hoarding, silence)
-    if behind and (no_workers or any(finding and finding.warning for finding in explanations)):
-        behind = replace(behind, warning=False, is_over=True)
-    findings.append(behind)
+    if uneven:
+        # What looked like one of these earlier in the watch was the uneven load building up.
+        earlier: dict[Problem, QueueFinding | None] = {
+            "not-acknowledging": silence,
+            "too-few-workers": behind,
+        }
+        uneven = replace(uneven, covers=tuple(problem for problem, now in earlier.items() if not now))
+    incidents = Incidents(dropped, rejected, redelivered, stranded, no_workers, silence, uneven, behind)
+    if is_circulating:
+        incidents.join(rejected or redelivered, silence)
+    if evidence.vanished and redelivered and not redelivered.warning:
+        incidents.join(no_workers or behind, redelivered)
+    if uneven and silence and set(silence.workers) & set(uneven.workers):
+        if _is_long_task(silence, evidence):
+            incidents.join(uneven, silence)
+        else:
+            incidents.join(silence, uneven, with_cause=True)
+    warnings = (each for each in (silence, redelivered, rejected, dropped) if each and each.warning)
+    explanation = no_workers or next(warnings, None)
+    incidents.join(explanation, behind and replace(behind, warning=False))
+    if uneven and uneven_symptoms.is_among_queues(uneven):
+        # Whatever else holds this queue up also leaves it with more than its siblings.
+        incidents.join(explanation or (behind if evidence.vanished else None), uneven, with_cause=True)
+        incidents.join(uneven, behind)
+    elif behind and not evidence.now.ready and any(each.load.unacknowledged <= 1 for each in evidence.active):
+        incidents.join(uneven, replace(behind, warning=False))
+    findings = [*incidents.findings, worker_symptoms.republishing(evidence)]
+    findings += [worker_symptoms.prefetched_priorities(evidence), flow_symptoms.stopped_arriving(evidence)]
     return findings if any(findings) else [worker_symptoms.long_held(evidence)]
+
+
+def _is_long_task(silence: QueueFinding, evidence: QueueEvidence) -> bool:
+    """Return True if the silent workers kept up until a short while ago, and their messages have piled up since."""
+    before = evidence.since(silence.size + MAX_LAG)
+    kept_up = {
+        name
+        for reading in before
+        for name, worker in reading.workers.items()
+        if worker.has_acknowledged and reading.held_by(name) <= 1
+    }
+    return not silence.warning and silence.size < SUSTAINED and kept_up.issuperset(silence.workers)
+
+
+def in_hindsight(finding: QueueFinding, readings: Sequence[QueueReading]) -> QueueFinding:
+    """Return a finding that has ended without the causes that the readings since then contradict."""
+    if finding.last_seen is None or causes.SKIPPED_ACK not in finding.causes:
+        return finding
+    later = [reading for reading in readings if reading.time >= finding.last_seen]
+    workers = throughout(later)
+    names = finding.workers or later[0].workers
+    if not names or not all(has_drained(workers.get(name, ())) for name in names):
+        return finding
+    # The workers have acknowledged what they held. A task that outlasted a warning was still too long.
+    contradicted = [causes.SKIPPED_ACK] if finding.warning else [causes.SKIPPED_ACK, causes.HANGS]
+    return replace(finding, causes=tuple(cause for cause in finding.causes if cause not in contradicted))
 
 
 def _is_circulating(evidence: QueueEvidence) -> bool:

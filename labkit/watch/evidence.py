@@ -126,6 +126,30 @@ class QueueEvidence:
         return departed
 
     @cached_property
+    def vanished(self) -> int:
+        """How many consumers have left without being replaced, if they're more than a small part of them all."""
+        # The most consumers at any time would include both the old and the new ones of a deployment.
+        most = max(reading.consumers for reading in opening(self.readings) or self.readings[:1])
+        missing = most - self.now.consumers
+        return missing if missing >= most / 5 else 0
+
+    @property
+    def lapsed(self) -> int:
+        """How many of those have lost their channel but kept their connection. A clean exit closes both in turn."""
+        return min(self.vanished, *(reading.lapsed for reading in self.readings[-2:]))
+
+    @cached_property
+    def usual_silence(self) -> float:
+        """The longest that any worker has held messages without acknowledging, and then acknowledged after all."""
+        silences = (
+            later.time - worker.silence.since
+            for earlier, later in itertools.pairwise(self.readings)
+            for name, worker in earlier.workers.items()
+            if worker.silence and later.workers.get(name, worker).load.acknowledged > worker.load.acknowledged
+        )
+        return max(silences, default=0.0)
+
+    @cached_property
     def is_polled(self) -> bool:
         """True if a client has fetched messages with ``basic.get`` during the readings."""
         first = self.readings[0].queue
@@ -152,8 +176,9 @@ class QueueEvidence:
         """The latest reading of each worker, including those that have left."""
         return {name: worker for reading in self.readings for name, worker in reading.workers.items()}
 
+    @cached_property
     def histories(self) -> dict[str, list[WorkerReading]]:
-        """Return each worker's readings that have real numbers."""
+        """Each worker's readings that have real numbers."""
         histories: dict[str, list[WorkerReading]] = {}
         for reading in self.readings:
             for name, worker in reading.workers.items():
@@ -193,7 +218,7 @@ class QueueEvidence:
         size = sizes.pop() if len(sizes) == 1 else 0
         is_batched = size >= MIN_BATCH_SIZE and all(
             (row.load.acknowledged - rows[0].load.acknowledged) % size == 0
-            for rows in self.histories().values()
+            for rows in self.histories.values()
             for row in rows
         )
         rises = count_rises([reading.counted.acknowledged for reading in self.readings])

@@ -1,8 +1,8 @@
-"""What a watch can find, and a log that keeps each finding once it has appeared."""
+"""What a watch can find, and a log of what it has found."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Literal
 
@@ -49,10 +49,10 @@ LESSONS: dict[Problem, str] = {
     "too-few-workers": "13_how_many_workers.ipynb",
     "consumer-leak": "08_observability.ipynb",
     "republishing": "06_failures_and_retries.ipynb",
+    "auto-ack": "02_lost_messages.ipynb",
     "stopped-arriving": "08_observability.ipynb",
     "leak": "08_observability.ipynb",
     "unroutable": "08_observability.ipynb",
-    "auto-ack": "02_lost_messages.ipynb",
     "not-durable": "04_durability.ipynb",
 }
 RANKS = {problem: rank for rank, problem in enumerate(LESSONS)}
@@ -92,8 +92,8 @@ class QueueFinding:
         warning: False if a healthy system could look the same.
         size: How serious it is, for comparison with other findings of the same problem.
         last_seen: None while it still applies. After that, when it last did, in seconds since the watch began.
-        is_over: True if it needs no more attention, because it has ended and has done no harm that the API shows, or
-            because it only follows from another finding.
+        is_over: True if it needs no more attention, because it has ended and has done no harm that the API shows.
+        covers: The other problems that are part of the same incident, and so aren't reported separately.
     """
 
     problem: Problem
@@ -105,12 +105,13 @@ class QueueFinding:
     size: float = 0
     last_seen: float | None = None
     is_over: bool = False
+    covers: tuple[Problem, ...] = ()
 
     @property
     def sentence(self) -> str:
         """The title as a sentence, with the time when it last applied if it no longer does."""
         if self.last_seen is None:
-            return f"{'As a result: ' if self.is_over else ''}{self.title}."
+            return f"{self.title}."
         return f"As of {whole_seconds(self.last_seen)} into the watch: {self.title}."
 
     @property
@@ -129,8 +130,37 @@ def importance(finding: QueueFinding) -> tuple[bool, bool, bool, int]:
     return finding.is_over, not finding.warning, finding.last_seen is not None, RANKS[finding.problem]
 
 
+class Incidents:
+    """Findings that apply at the same time, of which some may turn out to be symptoms of others."""
+
+    def __init__(self, *findings: QueueFinding | None) -> None:
+        self._findings = {finding.problem: finding for finding in findings if finding}
+
+    @property
+    def findings(self) -> list[QueueFinding]:
+        """One finding for each incident."""
+        return list(self._findings.values())
+
+    def join(
+        self, root: QueueFinding | None, symptom: QueueFinding | None, *, with_cause: bool = False
+    ) -> None:
+        """Report the symptom as part of the root's evidence, and its likeliest cause as the root's last if asked to."""
+        if root is None or symptom is None or not {root.problem, symptom.problem} <= self._findings.keys():
+            return
+        root = self._findings[root.problem]
+        covered = self._findings.pop(symptom.problem).covers
+        possible = (*root.causes[: MAX_CAUSES - 1], symptom.causes[0]) if with_cause else root.causes
+        self._findings[root.problem] = replace(
+            root,
+            evidence=f"{root.evidence} {symptom.title}.",
+            causes=tuple(dict.fromkeys(possible)),
+            warning=root.warning or symptom.warning,
+            covers=(*root.covers, symptom.problem, *covered),
+        )
+
+
 class FindingLog:
-    """The latest finding about each problem. None disappears, and a warning stays one for as long as it applies."""
+    """The latest finding about each problem. A warning stays one for as long as it applies."""
 
     def __init__(self) -> None:
         self._findings: dict[Problem, QueueFinding] = {}
@@ -143,20 +173,23 @@ class FindingLog:
         """All findings, the most important first."""
         return sorted(self._findings.values(), key=importance)
 
+    def reconsider(self, review: Callable[[QueueFinding], QueueFinding]) -> None:
+        """Replace each finding with its review, and withdraw those that have no cause left."""
+        self._findings = {each.problem: each for each in map(review, self._findings.values()) if each.causes}
+
     def update(self, time: float, current: Iterable[QueueFinding], *, watched_since: float) -> None:
         """Record what applies at this time. ``watched_since`` is when the latest unbroken run of readings began."""
         for finding in current:
             earlier = self._findings.get(finding.problem)
-            if finding.is_over and earlier is None:
-                continue  # it's only kept up to date so that it doesn't seem to have ended
+            for problem in self._findings.keys() & finding.covers:
+                if finding.warning or not self._findings[problem].warning:
+                    del self._findings[problem]
             if earlier and earlier.is_over and earlier.last_seen is not None:
                 self._recurring.add(finding.problem)
             if earlier and earlier.warning and not finding.warning and finding.problem in LOSSES:
                 continue  # what was certain then says more than what is doubtful now
             is_warning = finding.warning or bool(earlier and earlier.warning)
-            self._findings[finding.problem] = replace(
-                finding, warning=is_warning, is_over=finding.is_over and not is_warning
-            )
+            self._findings[finding.problem] = replace(finding, warning=is_warning)
             self._seen_at[finding.problem] = time
         for problem, finding in self._findings.items():
             seen_at = self._seen_at[problem]

@@ -203,6 +203,7 @@ def standstill(evidence: QueueEvidence) -> QueueFinding | None:
     held = evidence.counts[-1].unacknowledged
     growth = backlog(now) - backlog(busy[0])
     is_growing = climbs([backlog(reading) for reading in busy])
+    holders = tuple(filter(now.held_by, now.workers))
     keeps_receiving = is_growing and not now.ready
     if keeps_receiving:
         is_serious = growth >= MIN_GROWTH and seconds >= LONGEST_BATCH and not causes.holds_delayed(evidence)
@@ -228,8 +229,8 @@ def standstill(evidence: QueueEvidence) -> QueueFinding | None:
         "not-acknowledging",
         f"No message has been acknowledged for {whole_seconds(seconds)}, and {backlog_change(busy)}",
         " ".join(sentences),
-        causes.standstill(evidence, keeps_receiving=keeps_receiving),
-        tuple(name for name in now.workers if now.held_by(name)),
+        causes.standstill(evidence, holders, keeps_receiving=keeps_receiving),
+        holders,
         is_serious or longest is not None,
         seconds,
     )
@@ -313,6 +314,7 @@ def _growing(evidence: QueueEvidence, window: Sequence[QueueReading]) -> QueueFi
     else:
         facts += " Every worker's prefetch window is full." if evidence.windows_are_full else ""
         possible = causes.too_slow(evidence, arrived=arrived, finished=count)
+        is_serious |= bool(evidence.lapsed)
     subject = "The backlog of unacknowledged messages" if is_held and not window[-1].ready else "The backlog"
     title = f"{subject} grew from {backlogs[0]:,} to {backlogs[-1]:,} in {span_text(window)}"
     return QueueFinding("too-few-workers", title, facts, possible, warning=is_serious, size=growth)

@@ -180,7 +180,7 @@ def destination(evidence: QueueEvidence) -> str:
 def _rejecting_workers(evidence: QueueEvidence) -> list[tuple[str, int, int]]:
     """Return the name, deliveries and acknowledgements of each worker that let go of messages, the worst first."""
     released = []
-    for name, rows in evidence.histories().items():
+    for name, rows in evidence.histories.items():
         delivered = rows[-1].load.delivered - rows[0].load.delivered
         acknowledged = rows[-1].load.acknowledged - rows[0].load.acknowledged
         count = delivered - acknowledged - max(row.load.unacknowledged for row in rows)

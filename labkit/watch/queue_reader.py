@@ -12,12 +12,13 @@ from dataclasses import replace
 from urllib.parse import quote
 
 from labkit.errors import AccessRefusedError, ManagementError
+from labkit.loads.uneven import family
 from labkit.management import Consumer, Management, NotFoundError, Queue
 from labkit.management.api_objects import Row, integer_at, string_at
 from labkit.watch.access import check_access, listing_path, missing_queue, missing_vhost, rows
 from labkit.watch.channel_reader import COUNTERS, MAX_FILTER_LENGTH, ChannelReader
 from labkit.watch.dead_letters import DeadLetterRoutes
-from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueId, QueueReport
+from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueId, QueueReport, Sibling
 
 CONSUMER_FIELDS = (
     "consumer_tag", "channel_details.name", "ack_required", "prefetch_count", "active", "arguments", "consumer_timeout",
@@ -84,6 +85,7 @@ class QueueReader:
         has_alarm = any(state.alarms for state in states.values())
         channels = self._channels.read(consumers, all_consumers, has_alarm=has_alarm)
         holders = self._holders(queues, channels)
+        siblings = _siblings(queues, channels)
         return {
             key: QueueReport(
                 queue,
@@ -92,6 +94,8 @@ class QueueReader:
                 states.get(key.vhost, BrokerState(self.access.version)),
                 holders.get(key.vhost, ()),
                 self._dead_letter_targets(key.vhost, queue),
+                lapsed=len(self._channels.lapsed[key]),
+                siblings=siblings.get(key, ()),
             )
             for key, queue in queues.items()
         }
@@ -203,6 +207,22 @@ class QueueReader:
         if self._routes is None or time.monotonic() - self._routes[0] > MAX_ROUTES_AGE:
             self._routes = (time.monotonic(), DeadLetterRoutes(self._api, self.vhost))
         return self._routes[1].targets(vhost, queue)
+
+
+def _siblings(
+    queues: Mapping[QueueId, Queue | None], channels: Mapping[QueueId, Sequence[ConsumingChannel]]
+) -> dict[QueueId, list[Sibling]]:
+    """Return the family of each work queue that has a worker."""
+    busy = {each.client.name for own in channels.values() for each in own if not each.is_idle}
+    families: defaultdict[tuple[str, str], list[Sibling]] = defaultdict(list)
+    siblings = {}
+    for key, queue in queues.items():
+        if queue and channels[key] and not queue.private and queue.type != "stream":
+            idle = [each for each in channels[key] if each.is_active and each.client.name not in busy]
+            worker = (idle[0].chosen_name or idle[0].address) if idle and not queue.ready else ""
+            siblings[key] = families[key.vhost, family(key.name)]
+            siblings[key].append(Sibling(key.name, queue.published, worker))
+    return siblings
 
 
 def _queue_id(row: Row) -> QueueId:

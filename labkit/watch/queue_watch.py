@@ -8,14 +8,15 @@ from dataclasses import replace
 from labkit.base.words import duration, plural, some
 from labkit.loads.load import Load
 from labkit.loads.loads import Depth, Loads, QueueSample, Sample
-from labkit.loads.ownership import UNLISTED
+from labkit.loads.uneven import UnevenLoad
 from labkit.management import Queue
 from labkit.watch.balance import MessageBalance, balance, closing, deliveries, finished, opening
-from labkit.watch.diagnosis import QueueVerdict, diagnose, verdict_without_findings
+from labkit.watch.diagnosis import QueueVerdict, diagnose, in_hindsight, verdict_without_findings
 from labkit.watch.findings import FindingLog, QueueFinding
 from labkit.watch.readings import QueueReading, ReadingHistory, one_line
 from labkit.watch.reports import QueueReport
 from labkit.watch.setting_symptoms import deleted
+from labkit.watch.uneven_symptoms import measure
 
 # The chart shows the latest samples, up to both of these limits. The CSV file has all of them.
 MAX_SAMPLES = 3600
@@ -80,6 +81,11 @@ class QueueWatch:
     def balance(self) -> MessageBalance | None:
         """What has happened to the messages since the watch began or the counters were reset, if the API says."""
         return balance(self._opening, self._closing)
+
+    @property
+    def uneven_load(self) -> UnevenLoad | None:
+        """How often one worker had several messages while another had none, or None if that can't be measured."""
+        return measure(self.readings, self._statistics_age)
 
     @property
     def verdict(self) -> QueueVerdict:
@@ -158,9 +164,10 @@ class QueueWatch:
         if reading.queue is not None and reading.queue.reported:
             depth = Depth(reading.queue.ready, reading.queue.unacknowledged)
         held = sum(load.unacknowledged for load in loads.values())
-        findings = [*filter(None, events), *diagnose(self.readings, self._longest_task)]
+        findings = [*filter(None, events), *diagnose(self.readings, self._longest_task, self._statistics_age)]
         self._log.update(seconds, findings, watched_since=self.readings[0].time)
-        queues = (QueueSample(one_line(self.queue), depth, _consumers(reading)),)
+        self._log.reconsider(lambda finding: in_hindsight(finding, self.readings))
+        queues = (QueueSample(one_line(self.queue), depth, reading.receivers),)
         self._keep(
             Sample(seconds, tuple(loads.values()), reading.ready or 0, held, api_depth=depth, queues=queues)
         )
@@ -219,17 +226,6 @@ class QueueWatch:
 def clients_of(watch: QueueWatch) -> dict[str, tuple[str, bool]]:
     """Return each worker's latest address, and whether its counts include other queues."""
     return {name: (address, name in watch._shared) for name, address in watch._addresses.items()}
-
-
-def _consumers(reading: QueueReading) -> tuple[str, ...]:
-    """Return the workers that the queue delivers to. One with a low priority counts, but an inactive one doesn't."""
-    all_active = all(consumer.active for consumer in reading.subscriptions)
-    names = [
-        name
-        for name, worker in reading.workers.items()
-        if worker.subscribed and (all_active or not worker.standby)
-    ]
-    return (*names, *[UNLISTED] * min(reading.unlisted, 2))
 
 
 def _has_started_over(earlier: Queue, later: Queue) -> bool:

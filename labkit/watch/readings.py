@@ -12,8 +12,9 @@ from dataclasses import dataclass, field, replace
 
 from labkit.base.words import natural, plain
 from labkit.loads.load import Balance, Load, RunningTotal, total
+from labkit.loads.ownership import UNLISTED
 from labkit.management import Consumer, Queue
-from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueReport
+from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueReport, Sibling
 
 # By default, a channel reports every 5 s, and the management plugin collects the reports every 5 s.
 MAX_LAG = 10.0  # seconds
@@ -49,6 +50,7 @@ class WorkerReading:
         published: How many messages its consuming channels have published since they opened.
         uncommitted: How many of its acknowledgements are waiting in an open transaction.
         subscribed: False if it has canceled its subscription, but its channel is still open.
+        late_limit: The prefetch count that it set after it had subscribed without one, or 0.
     """
 
     load: Load
@@ -64,6 +66,7 @@ class WorkerReading:
     published: int = 0
     uncommitted: int = 0
     subscribed: bool = True
+    late_limit: int = 0
 
 
 @dataclass(frozen=True)
@@ -81,6 +84,8 @@ class QueueReading:
         broker: The state of the broker and the virtual host.
         holders: Clients that hold messages of some queue without having a consumer.
         dead_letter_targets: Where the queue's dead-letter exchange can route to, or None if that's unknown.
+        lapsed: How many workers have lost their channel during the watch, but are still connected.
+        siblings: The watched queues of its family, including itself.
     """
 
     time: float
@@ -93,11 +98,24 @@ class QueueReading:
     broker: BrokerState = field(default_factory=BrokerState)
     holders: tuple[Holder, ...] = ()
     dead_letter_targets: tuple[str, ...] | None = None
+    lapsed: int = 0
+    siblings: Sequence[Sibling] = ()
 
     @property
     def ready(self) -> int | None:
         """The number of ready messages, or None if it's unknown."""
         return self.queue.ready if self.queue and self.queue.reported else None
+
+    @property
+    def receivers(self) -> tuple[str, ...]:
+        """The workers that the queue delivers to. One with a low priority counts, but an inactive one doesn't."""
+        all_active = all(consumer.active for consumer in self.subscriptions)
+        names = [
+            name
+            for name, each in self.workers.items()
+            if each.subscribed and (all_active or not each.standby)
+        ]
+        return (*names, *[UNLISTED] * min(self.unlisted, 2))
 
     def held_by(self, name: str) -> int:
         """Return how many of this queue's messages the worker is holding at least."""
@@ -185,6 +203,8 @@ class ReadingHistory:
             report.broker,
             tuple(Holder(one_line(holder.name), holder.held) for holder in report.holders),
             report.dead_letter_targets,
+            lapsed=report.lapsed,
+            siblings=report.siblings,
         )
         self.readings = [*(kept for kept in self.readings if kept.time >= time - HISTORY), reading]
         return reading
@@ -294,6 +314,7 @@ def _worker(load: Load, channels: Sequence[ConsumingChannel], top_priority: int)
         heartbeat=channels[0].client.heartbeat,
         published=sum(channel.published for channel in channels),
         uncommitted=sum(channel.uncommitted for channel in channels),
+        late_limit=sum(channel.late_limit for channel in channels),
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -23,6 +23,14 @@ class Holder(NamedTuple):
     held: int
 
 
+class Sibling(NamedTuple):
+    """One of several queues with similar names: its publishes so far, and a worker of it that has nothing, or ""."""
+
+    name: str
+    published: int
+    idle_worker: str
+
+
 @dataclass(frozen=True)
 class ConsumingChannel:
     """A channel that consumes from a queue, or has done so and is still open.
@@ -34,6 +42,7 @@ class ConsumingChannel:
         shared: True if it also has consumers on other queues.
         published: How many messages it has published, to any queue.
         uncommitted: How many of its acknowledgements are waiting in an open transaction.
+        late_limit: The prefetch count that it set after it had subscribed without one, or 0.
     """
 
     counts: Channel
@@ -42,11 +51,22 @@ class ConsumingChannel:
     shared: bool = False
     published: int = 0
     uncommitted: int = 0
+    late_limit: int = 0
 
     @property
     def address(self) -> str:
         """The client's host and port, as the broker sees them."""
         return self.client.name.partition(" -> ")[0]
+
+    @property
+    def is_active(self) -> bool:
+        """True if the queue delivers to it, and the API shows what it holds."""
+        return self.counts.reported and any(each.active and each.acknowledges for each in self.consumers)
+
+    @property
+    def is_idle(self) -> bool:
+        """True if it holds no message, by either of the API's numbers."""
+        return not self.counts.unacknowledged or 0 < self.counts.delivered == self.counts.acknowledged
 
     @property
     def chosen_name(self) -> str:
@@ -92,6 +112,8 @@ class QueueReport:
         broker: The state of the broker and the virtual host.
         holders: If the channels don't account for all unacknowledged messages, the clients that may have the rest.
         dead_letter_targets: Where its dead-letter exchange can route a message to, or None if that's unknown.
+        lapsed: How many workers have lost their channel during the watch, but are still connected.
+        siblings: The watched queues of its family, including itself.
     """
 
     queue: Queue | None
@@ -100,3 +122,5 @@ class QueueReport:
     broker: BrokerState = field(default_factory=BrokerState)
     holders: tuple[Holder, ...] = ()
     dead_letter_targets: tuple[str, ...] | None = None
+    lapsed: int = 0
+    siblings: Sequence[Sibling] = ()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import statistics
 from collections.abc import Sequence
 
 from labkit.base.words import duration, plural
@@ -12,6 +13,7 @@ from labkit.watch.balance import waiting
 from labkit.watch.readings import MAX_LAG, QueueReading, WorkerReading
 
 MIN_READINGS = 3  # in a window
+MIN_STEPS = 6  # reports that show a pace
 WINDOW = MAX_LAG + 2  # seconds for which a comparison between workers must hold
 TREND = 18.0  # seconds for a trend; a third of it is longer than one statistics interval
 SUSTAINED = 45.0  # seconds that a symptom must last for a warning, if a healthy system shows it briefly
@@ -57,6 +59,28 @@ def climbs(values: Sequence[int]) -> bool:
     if not values or count_rises([values[mark] for mark in marks]) < 3:
         return False
     return min(values[marks[2] :]) > max(values[: marks[1] + 1])
+
+
+def has_fixed_pace(totals: Sequence[int]) -> bool:
+    """Return True if a counter rose from the start, and by nearly the same amount in most of its reports."""
+    steps = [later - earlier for earlier, later in itertools.pairwise(totals) if later != earlier]
+    if len(steps) < MIN_STEPS or totals[len(totals) // 4] == totals[0]:
+        return False
+    usual = statistics.median(steps)
+    return sum(abs(step - usual) <= max(1, usual / 10) for step in steps) >= 0.8 * len(steps)
+
+
+def has_drained(rows: Sequence[WorkerReading]) -> bool:
+    """Return True if a worker has gone on to acknowledge most of what it held at the peak of these readings."""
+    loads = [row.load for row in rows]
+    most = max((load.unacknowledged for load in loads), default=0)
+    since_peak = list(itertools.dropwhile(lambda load: 2 * load.unacknowledged <= most, loads))
+    # With a prefetch count of 1, an acknowledgement can only be for the message that it held.
+    return any(
+        load.acknowledged > since_peak[0].acknowledged
+        and (4 * load.unacknowledged < most or load.prefetch == 1)
+        for load in since_peak
+    )
 
 
 def queue_counts(reading: QueueReading) -> Load:

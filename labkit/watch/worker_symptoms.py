@@ -5,8 +5,6 @@ their queue, must therefore be true in every reading of a longer period.
 
 Among other cases, a finding is a warning if:
 
-- A worker gradually works through many held messages while another is idle, and it holds at least 100 (10 without a
-  prefetch limit), or holds more and more. A standby worker never counts as idle.
 - At least 10 held messages have belonged to no worker for 45 seconds, and a channel without a consumer holds some.
 - The number of consumers has grown by at least 10 on the same connections, over at least 45 seconds.
 
@@ -21,10 +19,10 @@ from collections.abc import Sequence
 
 from labkit.base.words import duration, plural, some
 from labkit.watch import causes
-from labkit.watch.evidence import QueueEvidence, client_name, whole_seconds
+from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.flow_symptoms import LONGEST_BATCH, MIN_GROWTH, MIN_RISES, PAUSE_FACTOR
-from labkit.watch.readings import MAX_LAG, QueueReading, WorkerReading
+from labkit.watch.readings import MAX_LAG, QueueReading
 from labkit.watch.windows import (
     SUSTAINED,
     TREND,
@@ -37,10 +35,7 @@ from labkit.watch.windows import (
     throughout,
 )
 
-MIN_HOARD = 3  # messages, next to a worker that gets nothing at all
 MIN_PILE = 10  # messages that are too many to be explained by a few long tasks
-MIN_HOARD_IF_OTHERS_WORK = 20  # messages, next to a worker that is only idle most of the time
-MAX_CONCURRENCY = 100  # messages that a worker with a prefetch limit may well be processing at once
 CONSTANT_SHARE = 0.8  # of the most held messages, which the fewest must reach
 MIN_LONG_HELD = 5  # messages
 MAX_NAMED = 3  # workers in a sentence
@@ -49,67 +44,6 @@ MAX_NAMED = 3  # workers in a sentence
 def with_verb(names: Sequence[str], singular: str, several: str) -> str:
     """Return the names with the form of a verb that suits their number."""
     return f"{some(names, MAX_NAMED)} {singular if len(names) == 1 else several}"
-
-
-def hoarding(evidence: QueueEvidence) -> QueueFinding | None:
-    """Return a finding if one worker holds many messages while another has nothing to do."""
-    window = evidence.window
-    workers = throughout(window)
-    available = {name: rows for name, rows in workers.items() if not any(row.standby for row in rows)}
-    idle = [name for name, rows in available.items() if _is_idle(rows)]
-    spare = [name for name, rows in available.items() if _is_mostly_idle(rows)]
-    if not idle and (not spare or any(reading.ready for reading in window)):
-        return None
-    least = {name: min(reading.held_by(name) for reading in window) for name in workers}
-    acknowledged = {
-        name: rows[-1].load.acknowledged - rows[0].load.acknowledged for name, rows in workers.items()
-    }
-    if idle:
-        hoarders = [name for name, held in least.items() if held >= MIN_HOARD]
-        others = f"{some(idle, MAX_NAMED)} held none and received none"
-    else:
-        # A big buffer is harmless if the worker gets through it quickly.
-        hoarders = [
-            name for name, held in least.items() if held >= max(MIN_HOARD_IF_OTHERS_WORK, acknowledged[name])
-        ]
-        others = f"{some(spare, MAX_NAMED)} held none in most samples"
-    if not hoarders:
-        return None
-    hoarders.sort(key=lambda name: (-least[name], name))
-    worst = hoarders[0]
-    worker = workers[worst][-1]
-    history = [row.load for row in evidence.histories()[worst]]
-    held = [load.unacknowledged for load in history]
-    # A worker that has all its messages in progress finishes them together, or keeps holding the same number.
-    falls = count_rises([-count for count in held[held.index(max(held)) :]])
-    is_draining = (
-        falls >= MIN_RISES and held[-1] == min(held[held.index(max(held)) :]) < max(held) - MIN_HOARD
-    )
-    is_moving = count_rises([load.acknowledged for load in history]) >= MIN_RISES and (
-        climbs(held) or is_draining
-    )
-    is_too_many = least[worst] >= (MIN_PILE if evidence.has_no_limit(worker) else MAX_CONCURRENCY) or climbs(
-        held
-    )
-    facts = f"It acknowledged {acknowledged[worst]:,} in that time."
-    if worker.load.prefetch:
-        facts += f" Its prefetch count is {worker.load.prefetch:,}."
-    elif evidence.has_no_limit(worker):
-        facts += " RabbitMQ reports no prefetch limit for it."
-    may_be_busy = any(_may_work_unseen(workers[name][-1]) for name in idle or spare)
-    if may_be_busy:
-        facts += (
-            " By default, Celery acknowledges a task as it starts, so a worker that holds none may be busy."
-        )
-    return QueueFinding(
-        "hoarding",
-        f"For the last {span_text(window)}, {worst} held at least {plural(least[worst], 'message')}, while {others}",
-        facts,
-        causes.hoarding(evidence, is_moving=is_moving or bool(idle)),
-        tuple(hoarders),
-        is_moving and is_too_many and not may_be_busy,
-        least[worst],
-    )
 
 
 def prefetched_priorities(evidence: QueueEvidence) -> QueueFinding | None:
@@ -145,7 +79,11 @@ def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if some workers hold messages without acknowledging any."""
     window = evidence.window
     longest = evidence.longest_task
-    patience = max(WINDOW, PAUSE_FACTOR * evidence.usual_pause) if longest is None else longest + MAX_LAG
+    usual = max(evidence.usual_pause, evidence.usual_silence)
+    # A long task holds nothing up as long as no message waits behind it.
+    is_waiting = evidence.now.ready or any(each.load.unacknowledged > 1 for each in evidence.active)
+    least = WINDOW if is_waiting else 2 * WINDOW
+    patience = max(least, PAUSE_FACTOR * usual) if longest is None else longest + MAX_LAG
     silent: dict[str, float] = {}
     for name, rows in throughout(window).items():
         silence = rows[-1].silence
@@ -173,7 +111,8 @@ def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
         sentences.append("It hasn't acknowledged anything since its channel opened.")
     if others := names[1:]:
         sentences.append(
-            f"{with_verb(others, 'has', 'have')} also acknowledged nothing for {whole_seconds(patience)}."
+            f"{with_verb(others, 'has', 'have')} also acknowledged nothing for at least"
+            f" {whole_seconds(silent[others[-1]])}."
         )
     peers = [rows for name, rows in throughout(window).items() if name not in silent and not rows[-1].shared]
     if count := sum(rows[-1].load.acknowledged - rows[0].load.acknowledged for rows in peers):
@@ -185,7 +124,7 @@ def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
         "not-acknowledging",
         f"{worst} has held messages for {whole_seconds(silent[worst])} without acknowledging any",
         " ".join(sentences),
-        causes.standstill(evidence, keeps_receiving=keeps_receiving),
+        causes.standstill(evidence, names, keeps_receiving=keeps_receiving),
         tuple(names),
         longest is not None or (is_piling_up and not causes.holds_delayed(evidence)),
         silent[worst],
@@ -291,7 +230,7 @@ def republishing(evidence: QueueEvidence) -> QueueFinding | None:
         return None
     if not all(map(backlog, evidence.settled)):
         return None
-    own = sum(rows[-1].published - rows[0].published for rows in evidence.histories().values())
+    own = sum(rows[-1].published - rows[0].published for rows in evidence.histories.values())
     from_others = evidence.now.broker.published - evidence.readings[0].broker.published - own
     if min(own, balance.published - from_others) < balance.published * 2 / 3:
         return None
@@ -324,20 +263,3 @@ def _unexplained(reading: QueueReading) -> int:
         return 0
     held = sum(worker.load.unacknowledged for worker in reading.workers.values() if worker.subscribed)
     return max(0, reading.queue.unacknowledged - held)
-
-
-def _may_work_unseen(worker: WorkerReading) -> bool:
-    """Return True if the worker may still be busy with a task that it has already acknowledged."""
-    return worker.has_acknowledged and client_name(worker.library) == "Celery"
-
-
-def _is_idle(rows: Sequence[WorkerReading]) -> bool:
-    # A worker with automatic acknowledgement never shows what it holds.
-    if any(row.automatic or row.load.unacknowledged for row in rows):
-        return False
-    return rows[0].load.delivered == rows[-1].load.delivered
-
-
-def _is_mostly_idle(rows: Sequence[WorkerReading]) -> bool:
-    held = [row.load.unacknowledged for row in rows]
-    return not rows[-1].automatic and max(held) <= 1 and held.count(0) > len(held) / 2

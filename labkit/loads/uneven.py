@@ -1,0 +1,158 @@
+"""Measure uneven load: in how many samples one worker had several messages while another had none.
+
+The two workers must consume from the same queue, or from sibling queues. The API can't see how many messages a worker
+processes at once, so this says where the messages were, and leaves open whether they had to wait there.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+from labkit.base.words import called, natural
+from labkit.loads.curve import periods
+from labkit.loads.loads import Depth, QueueSample, Sample
+from labkit.loads.series import LoadSeries
+
+MIN_SHARE = 0.1  # of the samples, for uneven load to be worth a mention
+
+
+class UnevenSample(NamedTuple):
+    """A sample in which the ``busy`` workers had these loads, while the ``idle`` ones had nothing to do.
+
+    It was taken at ``time``, and stands for ``seconds``. It ``spans_queues`` if only a sibling had an idle worker.
+    """
+
+    time: float
+    seconds: float
+    busy: Mapping[str, int]
+    idle: frozenset[str]
+    spans_queues: bool
+
+
+@dataclass(frozen=True)
+class UnevenLoad:
+    """The ``samples`` with uneven load, out of the ``total`` that have a number for any worker.
+
+    Attributes:
+        lag: How old the API's numbers can be, in seconds.
+        idle_load: The most messages that a worker could have and still count as idle.
+    """
+
+    samples: Sequence[UnevenSample]
+    total: int
+    lag: float
+    idle_load: int = 0
+
+    @property
+    def share(self) -> float:
+        """The share of the samples with uneven load, from 0 to 1."""
+        return len(self.samples) / max(self.total, 1)
+
+    @property
+    def seconds(self) -> float:
+        """The time that those samples stand for."""
+        return sum(sample.seconds for sample in self.samples)
+
+    @property
+    def is_lasting(self) -> bool:
+        """True if there is more of it than the API's lag or a passing moment explains."""
+        return self.seconds > self.lag and self.share >= MIN_SHARE
+
+    @property
+    def spans_queues(self) -> bool:
+        """True if the idle workers mostly belonged to sibling queues."""
+        return 2 * sum(sample.spans_queues for sample in self.samples) > len(self.samples)
+
+    @cached_property
+    def peaks(self) -> dict[str, int]:
+        """Each busy worker's highest load next to an idle worker, the highest first."""
+        peaks: dict[str, int] = {}
+        for sample in self.samples:
+            peaks |= {name: load for name, load in sample.busy.items() if load > peaks.get(name, 0)}
+        return dict(sorted(peaks.items(), key=lambda peak: (-peak[1], natural(peak[0]))))
+
+    def clause(self, noun: str) -> str:
+        """Return the measure in words, to follow "in". A worker is only named if it fits every sample."""
+        busy = [name for name in self.peaks if all(name in sample.busy for sample in self.samples)]
+        idle = frozenset.intersection(*(sample.idle for sample in self.samples)) if self.samples else ()
+        first = called(busy[0]) if busy else "one worker"
+        second = called(min(idle, key=natural)) if idle else "another"
+        percent = 100 * len(self.samples) // max(self.total, 1)
+        share = "under 1%" if self.samples and not percent else f"{percent}%"
+        least = "at most one" if self.idle_load else "none"
+        return f"{share} of the samples, {first} had several {noun} while {second} had {least}"
+
+
+def family(queue: str) -> str:
+    """Return the pattern that a queue shares with its siblings: its name without numbers, or else its last word."""
+    return re.sub(r"\d+" if is_numbered(queue) else r"(?<=[\W_])[^\W_]+$", "*", queue)
+
+
+def is_numbered(queue: str) -> bool:
+    """Return True if the queue's name has a number in it, as a shard's usually does."""
+    return re.search(r"\d", queue) is not None
+
+
+def uneven_load(series: LoadSeries, idle_elsewhere: Sequence[str] = ()) -> UnevenLoad:
+    """Return how uneven the load was.
+
+    ``idle_elsewhere`` names, for each sample, an idle worker of a sibling queue that the series lacks, or has "".
+    """
+    measured = _measure(series, idle_elsewhere, 0)
+    if measured.is_lasting:
+        return measured
+    # If messages arrive in step with RabbitMQ's reports, a worker with time to spare has one in every report.
+    lenient = _measure(series, idle_elsewhere, 1)
+    return lenient if lenient.is_lasting else measured
+
+
+def _measure(series: LoadSeries, idle_elsewhere: Sequence[str], idle_load: int) -> UnevenLoad:
+    found = []
+    total = 0
+    for index, (start, end) in enumerate(periods(series.times)):
+        sample = series.samples[index]
+        held = {
+            name: load for name, curve in series.workers.items() if (load := curve.values[index]) is not None
+        }
+        total += bool(held)
+        # With automatic acknowledgement, the broker has no idea how many messages a worker is holding.
+        for automatic in (load.worker for load in sample.loads if load.automatic):
+            held.pop(automatic, None)
+        outsiders = set(filter(None, idle_elsewhere[index : index + 1]))
+        parts = list(_uneven_queues(_queues(sample), held, outsiders, idle_load))
+        if parts:
+            busy = {name: load for loads, _, _ in parts for name, load in loads.items()}
+            idle = frozenset().union(*(names for _, names, _ in parts))
+            found.append(UnevenSample(end, end - start, busy, idle, all(spans for _, _, spans in parts)))
+    return UnevenLoad(found, total, series.lag.gauges, idle_load)
+
+
+def _queues(sample: Sample) -> Sequence[QueueSample]:
+    """Return the sample's queues. If it doesn't list them, all workers count as consumers of a single queue."""
+    depth = sample.api_depth or Depth(sample.ready, sample.unacknowledged)
+    return sample.queues or [QueueSample("", depth, tuple(load.worker for load in sample.loads))]
+
+
+def _uneven_queues(
+    queues: Sequence[QueueSample], held: Mapping[str, int], outsiders: set[str], idle_load: int
+) -> Iterator[tuple[dict[str, int], set[str], bool]]:
+    """Yield the busy workers of each queue, their idle peers, and whether those all belong to sibling queues."""
+    ready = {queue.name: queue.depth.ready if queue.depth else 0 for queue in queues}
+    supplied = {name for queue in queues if ready[queue.name] for name in queue.consumers}
+    idle = {name for name, load in held.items() if load <= idle_load} - supplied
+    by_family: defaultdict[str, set[str]] = defaultdict(outsiders.copy)
+    for queue in queues:
+        by_family[family(queue.name)] |= idle.intersection(queue.consumers)
+    for queue in queues:
+        # The workers of one queue each have an equal share of its ready messages ahead of them.
+        ahead = ready[queue.name] // max(len(queue.consumers), 1)
+        loads = {name: held[name] + ahead for name in queue.consumers if held.get(name)}
+        busy = {name: load for name, load in loads.items() if load >= 2 * (idle_load + 1)}
+        peers = by_family[family(queue.name)]
+        if busy and peers:
+            yield busy, idle.intersection(queue.consumers) or peers, peers.isdisjoint(queue.consumers)
