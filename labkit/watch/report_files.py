@@ -1,7 +1,7 @@
 """Write a watch as JSON, and save it as a page and as charts.
 
 The JSON has each queue's ``state``, ``verdict``, ``balance``, ``findings`` and ``workers``. The page,
-``report.html``, is a single file with the findings, the balance, a chart of all queues, and the most urgent ones' own.
+``report.html``, is a single file with a chart of all queues, the findings, the balance, and the urgent queues' charts.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def save(sampler: QueueSampler, folder: Path) -> list[Path]:
     watches = summary.by_urgency(sampler)
     urgent = [watch for watch in watches if watch.verdict.health in summary.NEEDS_ATTENTION]
     contents: dict[str, bytes] = {}
-    pictures = [] if can_draw() else [f"<p>{html.escape(NO_CHARTS)}</p>"]
+    pictures = []
     if watches and can_draw():
         from labkit.charts.chart import to_bytes
         from labkit.watch.chart import joint_chart, watch_chart
@@ -84,8 +84,11 @@ def save(sampler: QueueSampler, folder: Path) -> list[Path]:
             pictures.append(f'<p><img src="{source}" alt="{words}"></p>{description}')
     title = f"Queue {summary.label(sampler.watch, sampler)}" if sampler.reader.is_single else "Queue report"
     started = f"{sampler.started:%Y-%m-%d %H:%M:%S} UTC, RabbitMQ {sampler.reader.access.overview.rabbitmq_version}."
-    body = rendering.markup([f"{started} {summary.introduction(sampler)}", *summary.blocks(sampler)])
-    page = PAGE.format(title=html.escape(title), body=body + "".join(pictures))
+    blocks = [*summary.blocks(sampler), f"{started} {summary.introduction(sampler)}"]
+    if not can_draw():
+        blocks.append(NO_CHARTS)
+    body = "".join([*pictures[:1], rendering.markup(blocks), *pictures[1:]])
+    page = PAGE.format(title=html.escape(title), body=body)
     contents[REPORT_FILE] = page.encode("utf-8", "replace")
     for name, content in contents.items():
         try:

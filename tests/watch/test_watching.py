@@ -20,7 +20,7 @@ from support.simulated_api import channel, report
 import labkit
 from labkit.errors import UsageError
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.watch import notebook_view, queue_watch, readings, rendering, summary
+from labkit.watch import notebook_view, queue_watch, readings, rendering, report_files, summary
 from labkit.watch.address import management_api
 from labkit.watch.chart import joint_chart, watch_chart
 from labkit.watch.queue_watch import QueueWatch
@@ -210,9 +210,19 @@ def test_the_saved_report_has_the_findings_the_balance_and_the_charts_in_one_fil
     assert [source[:22] for source in re.findall('(?:src|href)="(.*?)"', page)] == [
         "data:image/png;base64,"
     ] * 3
+    assert re.search("</h1><p><img [^>]*></p><details>", page)
     assert re.findall(r'alt="(\S+): (\w+)', page)[2] == ("fleet.7", "No")
     with (tmp_path / "samples.csv").open(encoding="utf-8", newline="") as file:
         assert len({row["queue"] for row in csv.DictReader(file)}) == 50
+
+
+def test_without_matplotlib_the_saved_report_starts_with_the_findings(monkeypatch, tmp_path):
+    monkeypatch.setattr(report_files, "can_draw", lambda: False)
+    (sampler,) = replay(made_up_broker(["jobs"], ["Ada"]), "jobs", "/")
+    (path,) = report_files.save(sampler, tmp_path)
+    page = path.read_text(encoding="utf-8")
+    assert "<img" not in page
+    assert page.index("Ada") < page.index("matplotlib")
 
 
 def test_many_queues_with_the_same_finding_are_summed_up(capsys):
