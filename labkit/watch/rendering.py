@@ -13,7 +13,7 @@ from labkit.watch.summary import Block, Heading, Table
 
 MIN_NAME_LENGTH = 12  # characters
 INDENT = " " * 5
-COLUMN_GAP = " " * 2
+COLUMN_GAP = 2  # spaces, or one if the table is too wide
 WARNING_COLOR = "#d55e00"
 UNSURE_COLOR = "#888"
 
@@ -55,7 +55,8 @@ def table_lines(table: Table, width: int) -> list[str]:
     """Return the table as lines of at most ``width`` characters. To fit, it shortens names and then drops columns."""
     rows = [table.heads, *table.rows]
     name_width, *widths = (max(map(len, column)) for column in zip(*rows, strict=True))
-    widths = [len(COLUMN_GAP) + column for column in widths]
+    gap = COLUMN_GAP if spare_width(table, width + COLUMN_GAP) >= 0 else 1
+    widths = [gap + column for column in widths]
     while len(widths) > 1 and min(name_width, MIN_NAME_LENGTH) + sum(widths) > width:
         widths.pop()
     name_width = min(name_width, max(MIN_NAME_LENGTH // 2, width - sum(widths)))
@@ -64,6 +65,12 @@ def table_lines(table: Table, width: int) -> list[str]:
         cells = [number.rjust(column) for number, column in zip(numbers, widths, strict=False)]
         lines.append((called(name, name_width).ljust(name_width) + "".join(cells)).rstrip())
     return [lines[0], "-" * len(lines[0]), *lines[1:]]
+
+
+def spare_width(table: Table, width: int) -> int:
+    """Return how many characters are left for one more column, which is negative if there is no room."""
+    columns = zip(table.heads, *table.rows, strict=True)
+    return width - sum(max(map(len, column)) + COLUMN_GAP for column in columns)
 
 
 def wrapped(text: str, width: int, prefix: str = "") -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shutil
 import sys
 from collections import Counter
@@ -12,12 +13,14 @@ from labkit.base.progress import CLEAR, LINE_END, UP, say, say_if_possible
 from labkit.watch import rendering, summary
 from labkit.watch.findings import SHARED_PROBLEMS, QueueFinding
 from labkit.watch.sampler import QueueSampler
+from labkit.watch.sparklines import with_sparklines
 
 MIN_WIDTH = 20  # characters
 MAX_WIDTH = 100  # characters of a line of prose
 MIN_ROWS = 3  # workers in the table, however small the terminal is
 MAX_ALIKE = 5  # findings of one kind that are announced in a pipe
 STATUS_INTERVAL = 10.0  # seconds between two status lines in a pipe
+LIVE_WINDOW = 60.0  # seconds of load in the live table, so that redraws don't slow down as a watch goes on
 
 
 class LoadsScreen:
@@ -49,7 +52,7 @@ class LoadsScreen:
             return
         with ignoring(OSError, ValueError):
             sys.stdout.write(UP.format(self._drawn) + CLEAR if self._drawn else "\n")
-        say_if_possible("\n".join(self._lines(summary.MAX_ROWS)))
+        say_if_possible("\n".join(self._lines(summary.MAX_ROWS, seconds=math.inf)))
 
     def _redraw(self) -> None:
         # The cursor can't return to a line that has wrapped or scrolled off the screen.
@@ -90,8 +93,9 @@ class LoadsScreen:
         for line in rendering.text_lines(news, text_width(), brief=True):
             say(line)
 
-    def _lines(self, max_rows: int, *, brief: bool = False) -> list[str]:
+    def _lines(self, max_rows: int, *, brief: bool = False, seconds: float = LIVE_WINDOW) -> list[str]:
         blocks = summary.blocks(self._sampler, max_rows)
+        blocks = with_sparklines(blocks, self._sampler.watches.values(), text_width(), seconds)
         if brief and any(isinstance(block, QueueFinding) for block in blocks):
             blocks.insert(1, "Press Ctrl-C to see the causes and the fixes.")
         return rendering.text_lines(blocks, text_width(), brief=brief)

@@ -10,6 +10,7 @@ The worker table has these columns:
 - Prefetch: its limit, or ``none``. RabbitMQ 4.0.3 to 4.2 doesn't report a limit for a whole channel, so signs of such
   a limit show as ``unknown``.
 - Delivered, Acked, Redelivered: its totals since the watch began.
+- Load: in a terminal, its load over time, which ``sparklines`` adds.
 """
 
 from __future__ import annotations
@@ -59,6 +60,8 @@ class Table(NamedTuple):
 
     heads: Sequence[str]
     rows: Sequence[Sequence[str]]
+    watch: QueueWatch | None = None  # if the rows are its workers
+    workers: Sequence[str] = ()  # their full names
 
 
 Block = Heading | Table | QueueFinding | str
@@ -203,7 +206,7 @@ def queue_blocks(
     evidence = QueueEvidence(watch.readings) if watch.readings else None
     rows = [_worker_row(load, evidence) for load in loads[:max_rows]]
     if rows:
-        report.append(Table(WORKER_HEADS, rows))
+        report.append(Table(WORKER_HEADS, rows, watch, [load.worker for load in loads[:max_rows]]))
     if len(loads) > max_rows:
         report.append(f"The table shows the busiest {max_rows} of {len(loads):,} workers.")
     if any(row[2] == "unknown" for row in rows):
