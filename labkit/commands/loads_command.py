@@ -14,6 +14,7 @@ from labkit.base.progress import say_if_possible
 from labkit.commands import arguments
 from labkit.commands.interrupts import deferred_interrupts
 from labkit.commands.invalid_arguments import blaming_arguments
+from labkit.errors import ManagementError
 from labkit.setup import bootstrap
 
 if TYPE_CHECKING:
@@ -38,7 +39,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     longest = "how many seconds your longest task takes, so that a stuck worker can be told from a slow one"
     add(parser, "--longest-task S", longest, arguments.duration)
     parser.add_argument("--json", action="store_true", help="print only the final report, as JSON")
-    parser.add_argument("--strict", action="store_true", help="exit with status 1 if there is a warning")
+    strict = "exit with status 1 if there is a warning, or if the broker is unreachable at the end"
+    parser.add_argument("--strict", action="store_true", help=strict)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -75,6 +77,9 @@ def run(args: argparse.Namespace) -> int:
             # Without --seconds, Ctrl-C is the normal way to stop.
             if args.seconds is not None:
                 raise
+            # A failing broker is asked only rarely, so it may have come back since the last sample.
+            if args.strict and sampler.failure and not api.retry_after:
+                sampler.sample()
         finally:
             with deferred_interrupts():
                 if screen:
@@ -84,6 +89,9 @@ def run(args: argparse.Namespace) -> int:
                 if args.save:
                     _save(sampler, args.save, is_quiet=args.json)
     sampler.require_a_sample()
+    if args.strict and sampler.failure:
+        what = f"The broker couldn't be checked at the end of the watch. {sampler.failure.what}"
+        raise ManagementError(what, do=sampler.failure.do, url=api.url)
     has_warning = any(watch.verdict.health == "warning" for watch in sampler.watches.values())
     return 1 if args.strict and has_warning else 0
 
