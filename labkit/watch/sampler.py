@@ -82,8 +82,9 @@ class QueueSampler:
             yield self.seconds
             if seconds is not None:
                 remaining = seconds - self._elapsed()
-                # A broker that is failing doesn't get an extra request at the end.
-                if self.seconds >= seconds or (self.failure and pause > remaining):
+                # A failing broker may be back by the end, so it gets a last request unless it asked for more time.
+                must_wait = min(self.api.retry_after, MAX_RETRY_AFTER) > remaining
+                if self.seconds >= seconds or (self.failure and must_wait):
                     return
                 pause = min(pause, remaining)
             time.sleep(max(0.0, pause))

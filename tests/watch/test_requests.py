@@ -129,7 +129,7 @@ def test_it_works_behind_a_proxy_that_decodes_slashes():
     assert len(sampler.watch.workers) == 3
 
 
-@pytest.mark.parametrize(("retry_after", "pauses"), [("", [2, 4, 8, 16]), ("20", [20, 20]), ("3600", [])])
+@pytest.mark.parametrize(("retry_after", "pauses"), [("", [2, 4, 8, 16, 20]), ("20", [20, 20]), ("3600", [])])
 def test_a_failing_broker_is_asked_less_and_less_often_and_the_command_fails_on_time(
     monkeypatch, capsys, retry_after, pauses
 ):

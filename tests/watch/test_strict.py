@@ -19,6 +19,7 @@ END = 50  # seconds; the outage begins at 4 s, and the back-off puts its samples
     [
         (["--strict", "--seconds", str(END)], math.inf, 1),
         (["--strict", "--seconds", str(END)], 10, 0),
+        (["--strict", "--seconds", str(END)], END - 1, 0),
         (["--seconds", str(END)], math.inf, 0),
         (["--strict"], math.inf, 1),
         (["--strict"], END - 1, 0),
