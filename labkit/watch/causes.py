@@ -188,6 +188,10 @@ def standstill(evidence: QueueEvidence, names: Sequence[str], *, keeps_receiving
         consumer.prefetch == 1 for consumer in evidence.now.subscriptions
     )
     acknowledges = bool(names) and all(has_drained(evidence.histories.get(name, ())) for name in names)
+    # Code that skips acknowledgements would affect the other workers, too.
+    has_stopped = evidence.pauses[-1] < MAX_LAG and all(
+        evidence.workers[name].has_acknowledged for name in names
+    )
     is_waiting_for_more = not evidence.windows_are_full and not keeps_receiving and not holds_one
     return best(
         any(worker.uncommitted for worker in workers) and UNCOMMITTED,
@@ -196,7 +200,7 @@ def standstill(evidence: QueueEvidence, names: Sequence[str], *, keeps_receiving
         and not holds_one
         and (not evidence.now.ready or not evidence.finished[-1])
         and delayed(evidence),
-        (is_celery or holds_one) and HANGS,
+        (is_celery or holds_one or has_stopped) and HANGS,
         is_celery and CELERY_RATE_LIMIT,
         is_celery and delayed(evidence),
         is_waiting_for_more and acknowledges and OPEN_BATCH,

@@ -121,8 +121,10 @@ def _message_findings(evidence: QueueEvidence, statistics_age: float) -> list[Qu
         # Whatever else holds this queue up also leaves it with more than its siblings.
         incidents.join(explanation or (behind if evidence.vanished else None), uneven, with_cause=True)
         incidents.join(uneven, behind)
-    elif behind and not evidence.now.ready and any(each.load.unacknowledged <= 1 for each in evidence.active):
-        incidents.join(uneven, replace(behind, warning=False))
+    elif not evidence.now.ready:
+        incidents.join(silence, behind)
+        if any(reading.held_by(name) <= 1 for reading in evidence.window for name in reading.workers):
+            incidents.join(uneven, behind)
     findings = [*incidents.findings, worker_symptoms.republishing(evidence)]
     findings += [worker_symptoms.prefetched_priorities(evidence), flow_symptoms.stopped_arriving(evidence)]
     return findings if any(findings) else [worker_symptoms.long_held(evidence)]

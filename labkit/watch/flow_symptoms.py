@@ -36,6 +36,7 @@ from labkit.watch.windows import (
     backlog_change,
     climbs,
     count_rises,
+    has_fixed_pace,
     last_window,
     span_text,
 )
@@ -309,7 +310,10 @@ def _growing(evidence: QueueEvidence, window: Sequence[QueueReading]) -> QueueFi
         facts += f" The workers are holding {evidence.counts[-1].unacknowledged:,}"
         facts += ", and RabbitMQ reports no prefetch limit." if is_unlimited else "."
         # Workers that start long tasks at once hold more and more for a while, too.
+        busiest = sorted(evidence.now.workers, key=evidence.now.held_by)[-1:]
+        is_ramp = window[-1].time - window[0].time < (evidence.longest_task or LONG_WAIT) + MAX_LAG
         is_serious &= is_unlimited and not causes.holds_delayed(evidence) and climbs(finished)
+        is_serious &= not is_ramp or any(has_fixed_pace(window, name) for name in busiest)
         possible = causes.piling_up(evidence, arrived=arrived, finished=count)
     else:
         facts += " Every worker's prefetch window is full." if evidence.windows_are_full else ""

@@ -1,6 +1,6 @@
 """Write a watch as JSON, and save it as a page and as charts.
 
-The JSON has each queue's ``state``, ``verdict``, ``balance``, ``findings`` and ``workers``. The page,
+The JSON has each queue's ``state``, ``verdict``, ``balance``, ``uneven_load``, ``findings`` and ``workers``. The page,
 ``report.html``, is a single file with a chart of all queues, the findings, the balance, and the urgent queues' charts.
 """
 
@@ -102,12 +102,19 @@ def save(sampler: QueueSampler, folder: Path) -> list[Path]:
 
 def _queue_fields(watch: QueueWatch) -> dict[str, object]:
     counts = ("unacknowledged", "delivered", "acknowledged", "redelivered")
+    uneven = watch.uneven_load
     return {
         "vhost": watch.vhost,
         "queue": watch.queue,
         "state": watch.verdict.health,
         "verdict": watch.verdict.sentence,
         "balance": watch.balance and _balance_fields(watch.balance),
+        "uneven_load": uneven
+        and {
+            "share": round(uneven.share, 3),
+            "seconds": round(uneven.seconds, 1),
+            "idle_load": uneven.idle_load,
+        },
         "findings": list(map(_finding_fields, watch.findings)),
         "workers": [
             {"name": name, "connected": not load.stale}

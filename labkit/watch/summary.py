@@ -198,7 +198,13 @@ def queue_blocks(
     report: list[Block] = [*findings]
     if not any(watch.verdict.sentence == finding.sentence for finding in findings):
         report.insert(0, verdict_text(watch))
-    if watch.balance and not (now and now.queue and now.queue.type == "stream"):
+    is_stream = bool(now and now.queue and now.queue.type == "stream")
+    is_reported = any(
+        "hoarding" in (each.problem, *each.covers) and each.last_seen is None for each in findings
+    )
+    if not is_stream and not is_reported and (uneven := watch.uneven_load):
+        report.append(f"Uneven load: in {uneven.clause('messages')}.")
+    if watch.balance and not is_stream:
         report += _balance_blocks(watch.balance)
     loads = list(watch.workers.values())
     if len(loads) > max_rows:

@@ -51,7 +51,8 @@ def measure(readings: Sequence[QueueReading], statistics_age: float) -> UnevenLo
     if manual + any(len(reading.siblings) > 1 for reading in readings) < 2:
         return None
     series = LoadSeries(Loads({}, list(map(_sample, readings)), statistics_age=statistics_age))
-    return uneven_load(series, list(map(_idle_elsewhere, readings)))
+    load = uneven_load(series, list(map(_idle_elsewhere, readings)))
+    return load if load.total else None
 
 
 def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | None:
@@ -75,7 +76,8 @@ def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | Non
     return QueueFinding(
         "hoarding",
         f"In {load.clause('messages')}",
-        f"Those samples cover {whole_seconds(load.seconds)} of {evidence.span}, and show a load of up to {peaks}.{facts}",
+        f"Those samples cover {whole_seconds(load.seconds)} of {evidence.span}, and show a load of up to"
+        f" {peaks}.{facts}",
         possible,
         names,
         is_certain,
@@ -183,11 +185,10 @@ def _keeps_waiting(name: str, load: UnevenLoad, evidence: QueueEvidence) -> bool
         own = throughout(window).get(name)
         if own and own[-1].load.delivered - own[0].load.delivered < window[-1].held_by(name) - 1:
             return True  # it has had several messages for longer than any task takes
-    # A pool finishes more when it has more, but a worker with a backlog can't go any faster.
     held = [row.load.unacknowledged for row in rows]
     is_buried = evidence.seconds >= SUSTAINED and climbs(held) and held[-1] - held[0] >= 2 * MIN_STALLED
     is_hoard = held[-1] >= MAX_CONCURRENCY and rows[len(rows) // 3].load.delivered == rows[-1].load.delivered
-    return (is_buried or is_hoard) and has_fixed_pace([row.load.acknowledged for row in rows])
+    return (is_buried or is_hoard) and has_fixed_pace(evidence.readings, name)
 
 
 def _stalls(loads: Sequence[Load]) -> bool:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import math
-import statistics
 from collections.abc import Sequence
 
 from labkit.base.words import duration, plural
@@ -14,6 +13,8 @@ from labkit.watch.readings import MAX_LAG, QueueReading, WorkerReading
 
 MIN_READINGS = 3  # in a window
 MIN_STEPS = 6  # reports that show a pace
+REGULAR_SHARE = 0.8  # of the reports, which must agree on it
+REPORT_INTERVAL = MAX_LAG / 2  # seconds
 WINDOW = MAX_LAG + 2  # seconds for which a comparison between workers must hold
 TREND = 18.0  # seconds for a trend; a third of it is longer than one statistics interval
 SUSTAINED = 45.0  # seconds that a symptom must last for a warning, if a healthy system shows it briefly
@@ -61,13 +62,27 @@ def climbs(values: Sequence[int]) -> bool:
     return min(values[marks[2] :]) > max(values[: marks[1] + 1])
 
 
-def has_fixed_pace(totals: Sequence[int]) -> bool:
-    """Return True if a counter rose from the start, and by nearly the same amount in most of its reports."""
-    steps = [later - earlier for earlier, later in itertools.pairwise(totals) if later != earlier]
-    if len(steps) < MIN_STEPS or totals[len(totals) // 4] == totals[0]:
-        return False
-    usual = statistics.median(steps)
-    return sum(abs(step - usual) <= max(1, usual / 10) for step in steps) >= 0.8 * len(steps)
+def has_fixed_pace(readings: Sequence[QueueReading], name: str) -> bool:
+    """Return True if the worker acknowledged nearly the same number of messages in most of RabbitMQ's reports.
+
+    A worker with a backlog does that if its tasks are alike. A pool's pace follows its load, and varies by chance.
+    """
+    totals = [(each.time, each.workers[name].load.acknowledged) for each in readings if name in each.workers]
+    steps: list[set[float]] = []
+    since, counted = totals[0]
+    for (before, _), (time, count) in itertools.pairwise(totals):
+        if count > counted and time - since > REPORT_INTERVAL / 2:
+            # If the broker is sampled only rarely, a step spans one of two numbers of reports.
+            reports = max(1, (time - before) / REPORT_INTERVAL)
+            steps.append({(count - counted) / whole(reports) for whole in (math.floor, math.ceil)})
+            since = time
+            counted = count
+    expected = min(len(totals) - 1, (totals[-1][0] - totals[0][0]) / REPORT_INTERVAL)
+    return any(
+        sum(any(low <= pace <= max(low + 1, 1.15 * low) for pace in step) for step in steps)
+        >= max(MIN_STEPS, REGULAR_SHARE * max(expected, len(steps)))
+        for low in set().union(*steps)
+    )
 
 
 def has_drained(rows: Sequence[WorkerReading]) -> bool:
