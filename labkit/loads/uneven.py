@@ -16,6 +16,7 @@ from typing import NamedTuple
 from labkit.base.words import called, natural
 from labkit.loads.curve import periods
 from labkit.loads.loads import Depth, QueueSample, Sample
+from labkit.loads.ownership import UNLISTED
 from labkit.loads.series import LoadSeries
 
 MIN_SHARE = 0.1  # of the samples, for uneven load to be worth a mention
@@ -79,9 +80,15 @@ class UnevenLoad:
     def clause(self, noun: str) -> str:
         """Return the measure in words, to follow "in". A worker is only named if it fits every sample."""
         busy = [name for name in self.peaks if all(name in sample.busy for sample in self.samples)]
-        idle = frozenset.intersection(*(sample.idle for sample in self.samples)) if self.samples else ()
+        idle = (
+            frozenset.intersection(*(sample.idle for sample in self.samples)) - {UNLISTED}
+            if self.samples
+            else ()
+        )
         first = called(busy[0]) if busy else "one worker"
-        second = called(min(idle, key=natural)) if idle else "another"
+        is_sibling = self.spans_queues and all(sample.spans_queues for sample in self.samples)
+        other = "another queue's worker" if is_sibling else "another"
+        second = called(min(idle, key=natural)) if idle else other
         percent = 100 * len(self.samples) // max(self.total, 1)
         share = "under 1%" if self.samples and not percent else f"{percent}%"
         least = "at most one" if self.idle_load else "none"
@@ -98,10 +105,10 @@ def is_numbered(queue: str) -> bool:
     return re.search(r"\d", queue) is not None
 
 
-def uneven_load(series: LoadSeries, idle_elsewhere: Sequence[str] = ()) -> UnevenLoad:
+def uneven_load(series: LoadSeries, idle_elsewhere: Sequence[bool] = ()) -> UnevenLoad:
     """Return how uneven the load was.
 
-    ``idle_elsewhere`` names, for each sample, an idle worker of a sibling queue that the series lacks, or has "".
+    ``idle_elsewhere`` says for each sample whether a sibling queue that isn't in the series had an idle worker.
     """
     measured = _measure(series, idle_elsewhere, 0)
     if measured.is_lasting:
@@ -111,7 +118,7 @@ def uneven_load(series: LoadSeries, idle_elsewhere: Sequence[str] = ()) -> Uneve
     return lenient if lenient.is_lasting else measured
 
 
-def _measure(series: LoadSeries, idle_elsewhere: Sequence[str], idle_load: int) -> UnevenLoad:
+def _measure(series: LoadSeries, idle_elsewhere: Sequence[bool], idle_load: int) -> UnevenLoad:
     found = []
     total = 0
     for index, (start, end) in enumerate(periods(series.times)):
@@ -123,7 +130,7 @@ def _measure(series: LoadSeries, idle_elsewhere: Sequence[str], idle_load: int) 
         # With automatic acknowledgement, the broker has no idea how many messages a worker is holding.
         for automatic in (load.worker for load in sample.loads if load.automatic):
             held.pop(automatic, None)
-        outsiders = set(filter(None, idle_elsewhere[index : index + 1]))
+        outsiders = {UNLISTED} if idle_elsewhere and idle_elsewhere[index] else set()
         parts = list(_uneven_queues(_queues(sample), held, outsiders, idle_load))
         if parts:
             busy = {name: load for loads, _, _ in parts for name, load in loads.items()}

@@ -218,10 +218,11 @@ def _siblings(
     siblings = {}
     for key, queue in queues.items():
         if queue and channels[key] and not queue.private and queue.type != "stream":
-            idle = [each for each in channels[key] if each.is_active and each.client.name not in busy]
-            worker = (idle[0].chosen_name or idle[0].address) if idle and not queue.ready else ""
+            is_idle = not queue.ready and any(
+                each.is_active and each.client.name not in busy for each in channels[key]
+            )
             siblings[key] = families[key.vhost, family(key.name)]
-            siblings[key].append(Sibling(key.name, queue.published, worker))
+            siblings[key].append(Sibling(key.name, queue.published, is_idle))
     return siblings
 
 

@@ -24,11 +24,11 @@ class Holder(NamedTuple):
 
 
 class Sibling(NamedTuple):
-    """One of several queues with similar names: its publishes so far, and a worker of it that has nothing, or ""."""
+    """One of several queues with similar names, with its publishes so far."""
 
     name: str
     published: int
-    idle_worker: str
+    has_idle_worker: bool
 
 
 @dataclass(frozen=True)

@@ -42,6 +42,7 @@ STATES: dict[Health, str] = {
 }
 MARKERS = {"warning": "[!] ", "unsure": "[?] "}
 NEEDS_ATTENTION = ("warning", "unsure")
+EVEN_LOAD = "In no sample did a worker of this queue have several messages while another had none."
 MAX_ROWS = 20  # workers, or queues that need no attention
 MAX_QUEUE_ROWS = 100  # if they all have a warning
 MAX_DETAILED = 10  # queues whose findings, balance and workers are shown in full
@@ -203,7 +204,7 @@ def queue_blocks(
         "hoarding" in (each.problem, *each.covers) and each.last_seen is None for each in findings
     )
     if not is_stream and not is_reported and (uneven := watch.uneven_load):
-        report.append(f"Uneven load: in {uneven.clause('messages')}.")
+        report.append(f"In {uneven.clause('messages')}." if uneven.samples else EVEN_LOAD)
     if watch.balance and not is_stream:
         report += _balance_blocks(watch.balance)
     loads = list(watch.workers.values())

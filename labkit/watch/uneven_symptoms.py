@@ -91,14 +91,12 @@ def is_among_queues(finding: QueueFinding) -> bool:
 
 
 def _among_queues(names: Sequence[str], load: UnevenLoad, evidence: QueueEvidence) -> Explanation:
-    before = {each.name: each.published for each in evidence.readings[0].siblings}
-    received = {
-        each.name: max(0, each.published - before[each.name])
-        for each in evidence.now.siblings
-        if each.name in before
+    first = {
+        each.name: each.published for reading in reversed(evidence.readings) for each in reading.siblings
     }
+    received = {each.name: max(0, each.published - first[each.name]) for each in evidence.now.siblings}
     queue = evidence.queue.name if evidence.queue else ""
-    facts = " That includes ready messages, and the other worker consumes from a sibling queue."
+    facts = " A worker's load includes its share of the ready messages."
     if any(received.values()):
         order = sorted(received, key=lambda name: (name != queue, received[name]))
         counts = some([f"{received[name]:,} to {one_line(name)}" for name in order], MAX_NAMED)
@@ -218,6 +216,6 @@ def _sample(reading: QueueReading) -> Sample:
     return Sample(reading.time, tuple(loads), 0, 0, queues=(queue,))
 
 
-def _idle_elsewhere(reading: QueueReading) -> str:
+def _idle_elsewhere(reading: QueueReading) -> bool:
     others = (each for each in reading.siblings if reading.queue and each.name != reading.queue.name)
-    return next((one_line(each.idle_worker) for each in others if each.idle_worker), "")
+    return any(each.has_idle_worker for each in others)
