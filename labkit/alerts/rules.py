@@ -4,6 +4,9 @@ A rule compares two snapshots, ``over`` seconds apart, and must stay true for ``
 raised. Rules about queues are evaluated for each queue separately, because in a sum a healthy queue hides a stuck one.
 ``DeadLettered`` and ``Unroutable`` use the broker's totals: any increase raises them, so nothing can hide it.
 
+``over`` is the only definition of a rule's window: the ranges in its PromQL are filled in from it. Prometheus
+extrapolates when its samples don't span a whole range, so it can still differ near a threshold, or just after a start.
+
 https://www.rabbitmq.com/docs/prometheus, https://prometheus.io/docs/prometheus/latest/configuration/alerting_rules
 """
 
@@ -11,7 +14,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import takewhile
 
 from labkit.alerts.metrics_snapshot import Snapshot
 from labkit.alerts.queue_activity import ACKNOWLEDGED, CHANNEL, QUEUE, REDELIVERED
@@ -23,8 +27,9 @@ LONGEST_TASK = 15.0  # seconds that a healthy worker may need for one task
 LONGEST_WAIT = 10.0  # seconds that a message may wait in its queue
 LOOP_REDELIVERIES = 5  # fewer redeliveries than this are not a loop
 BACKLOG_NOISE = 3  # messages by which a backlog may grow without an alert
-MIN_RANGE = 5  # seconds; a range in PromQL has to span several scrapes, and the lab scrapes once per second
+MIN_RANGE = 3  # seconds; a range in PromQL has to span several scrapes, and the lab scrapes once per second
 WHOLE_BROKER = ""  # in place of a queue's name
+_WINDOW = "$window"  # stands for the rule's ``over`` in a built-in rule's PromQL
 
 Test = Callable[[Snapshot, Snapshot], object]
 
@@ -41,6 +46,19 @@ def _endpoints(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[
     return before(snapshots, over), snapshots[-1]
 
 
+def _between(snapshots: Sequence[Snapshot], start: float, end: float) -> list[Snapshot]:
+    """Return the snapshots from time ``start`` to time ``end``, including both."""
+    recent = takewhile(lambda snapshot: snapshot.time >= start, reversed(snapshots))
+    return [snapshot for snapshot in recent if snapshot.time <= end]
+
+
+def _most_consumers(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[Snapshot, Snapshot]:
+    """Return the snapshot of the last ``over`` seconds in which the queue had the most consumers, and the last one."""
+    start, now = _endpoints(snapshots, over, queue)
+    window = _between(snapshots, start.time, now.time)
+    return max(window, key=lambda snapshot: snapshot.queues.get(queue, (0, 0))[1], default=start), now
+
+
 def _peaks(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[Snapshot, Snapshot]:
     """Return the snapshots in which the queue was longest during each of the last two periods of ``over`` seconds.
 
@@ -53,16 +71,8 @@ def _peaks(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[Snap
     start, now = _endpoints(snapshots, over, queue)
     if not ready(now):
         return start, now
-    earlier = [start]
-    recent = [now]
-    for snapshot in reversed(snapshots):
-        age = now.time - snapshot.time
-        if age >= 2 * over:
-            break
-        if age < over:
-            recent.append(snapshot)
-        else:
-            earlier.append(snapshot)
+    earlier = [start, *_between(snapshots, now.time - 2 * over, now.time - over)]
+    recent = _between(snapshots, now.time - over, now.time)
     return max(earlier, key=ready), max(recent, key=ready)
 
 
@@ -70,7 +80,8 @@ def _peaks(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[Snap
 class Rule:
     """An alert rule, in both Python and PromQL.
 
-    To adjust one of the built-in rules, pass it to ``dataclasses.replace``.
+    To adjust one of the built-in rules, pass it to ``dataclasses.replace``. That doesn't rewrite ``promql``, so use
+    ``rules_for`` to change the windows for Prometheus too.
 
     Attributes:
         name: The name of the alert, such as ``"RedeliveryLoop"``.
@@ -83,6 +94,7 @@ class Rule:
         per_queue: Whether the rule is evaluated for each queue separately, rather than for the whole broker.
         select: A function that picks the two snapshots for a per-queue rule. It receives all snapshots, ``over`` and
             the queue's name. The default picks the snapshots at the start and the end of the period.
+        unless: The name of a more specific alert. While it's raised for a queue, a watcher skips this rule there.
     """
 
     name: str
@@ -93,6 +105,7 @@ class Rule:
     over: float = 10.0
     per_queue: bool = False
     select: Callable[[Sequence[Snapshot], float, str], tuple[Snapshot, Snapshot]] = _endpoints
+    unless: str = ""
 
     def queues(self, before: Snapshot, now: Snapshot) -> list[str]:
         """Return the names of the queues that meet the condition. The list is empty for a broker-wide rule."""
@@ -127,9 +140,7 @@ def _redelivery_loop(before: Snapshot, now: Snapshot) -> bool:
 
 
 def _nothing_acknowledged(before: Snapshot, now: Snapshot) -> bool:
-    stalled = now.unacknowledged > 0 and now.acknowledged == before.acknowledged
-    # A fast loop has its own alert. A message that fails slowly, again and again, is reported here.
-    return stalled and not _redelivery_loop(before, now)
+    return now.unacknowledged > 0 and now.acknowledged == before.acknowledged
 
 
 def _expected_wait(before: Snapshot, now: Snapshot) -> float:
@@ -140,17 +151,17 @@ def _expected_wait(before: Snapshot, now: Snapshot) -> float:
     return now.ready * (now.time - before.time) / acknowledged
 
 
-def _per_queue(function: str, counter: str, seconds: int) -> str:
+def _per_queue(function: str, counter: str) -> str:
     """Return the PromQL for a counter's ``increase`` or ``rate`` in each queue. Before 4.0, only channels have it."""
     return (
-        f"(sum by (vhost, queue) ({function}({QUEUE}{counter}[{seconds}s]))\n"
-        f"   or sum by (vhost, queue) ({function}({CHANNEL}{counter}[{seconds}s])))"
+        f"(sum by (vhost, queue) ({function}({QUEUE}{counter}[{_WINDOW}]))\n"
+        f"   or sum by (vhost, queue) ({function}({CHANNEL}{counter}[{_WINDOW}])))"
     )
 
 
-def _any_increase(first: str, second: str, seconds: int) -> str:
+def _any_increase(first: str, second: str) -> str:
     """Return the PromQL that is true if either of two counters of the whole broker has grown."""
-    return "\nor ".join(f"sum(increase({GLOBAL}{name}_total[{seconds}s])) > 0" for name in (first, second))
+    return "\nor ".join(f"sum(increase({GLOBAL}{name}_total[{_WINDOW}])) > 0" for name in (first, second))
 
 
 def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_WAIT) -> tuple[Rule, ...]:
@@ -173,9 +184,9 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
     wait = checks.seconds("longest_wait", longest_wait)
     short = max(MIN_RANGE, task // 3)
     ready = f"{QUEUE}messages_ready"
-    acknowledged = _per_queue("increase", ACKNOWLEDGED, short)
-    redelivered = _per_queue("increase", REDELIVERED, short)
-    return (
+    acknowledged = _per_queue("increase", ACKNOWLEDGED)
+    redelivered = _per_queue("increase", REDELIVERED)
+    rules = (
         Rule(
             "NobodyConsumes",
             "Messages are waiting, but the queue has no consumer.",
@@ -189,46 +200,52 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
             "Workers are holding messages but not acknowledging any.",
             f"{QUEUE}messages_unacked > 0\n"
             f"unless on (vhost, queue)\n  {acknowledged} > 0\n"
-            f"unless on (vhost, queue)\n  {redelivered} >= {LOOP_REDELIVERIES}",
+            'unless on (vhost, queue)\n  ALERTS{alertname="RedeliveryLoop", alertstate="firing"}',
             _in_any_queue(_nothing_acknowledged),
             for_=task,
-            over=1,
+            over=short,
             per_queue=True,
+            # A steady loop has its own alert. Messages that fail slowly or in bursts are reported here.
+            unless="RedeliveryLoop",
         ),
         Rule(
             "RedeliveryLoop",
             "More messages are being redelivered than acknowledged.",
             f"  {redelivered} >= {LOOP_REDELIVERIES}\nand\n  {redelivered}\n  > {acknowledged}",
             _in_any_queue(_redelivery_loop),
-            # The messages of a crashed worker are redelivered only once.
-            for_=2,
-            over=1,
+            # A crashed worker's messages are redelivered only once, which keeps the rule true for one window.
+            for_=short + 1,
+            over=short,
             per_queue=True,
         ),
         Rule(
             "ConsumersFell",
             "The number of consumers has dropped.",
-            f"{QUEUE}consumers < max_over_time({QUEUE}consumers[{2 * short}s])",
+            f"{QUEUE}consumers < max_over_time({QUEUE}consumers[{_WINDOW}])",
             _in_any_queue(lambda before, now: now.consumers < before.consumers),
+            over=2 * short,
             per_queue=True,
+            select=_most_consumers,
         ),
         Rule(
             "DeadLettered",
             "Messages were dead-lettered after being rejected or delivered too many times.",
-            _any_increase("dead_lettered_rejected", "dead_lettered_delivery_limit", 2 * short),
+            _any_increase("dead_lettered_rejected", "dead_lettered_delivery_limit"),
             lambda before, now: now.dead_lettered > before.dead_lettered,
+            over=2 * short,
         ),
         Rule(
             "Unroutable",
             "Some messages couldn't be routed to any queue.",
-            _any_increase("unroutable_dropped", "unroutable_returned", 2 * short),
+            _any_increase("unroutable_dropped", "unroutable_returned"),
             lambda before, now: now.unroutable > before.unroutable,
+            over=2 * short,
         ),
         Rule(
             "BacklogGrows",
             "Messages are arriving faster than the workers can process them.",
-            f"max_over_time({ready}[{task}s])\n"
-            f"  - max_over_time({ready}[{task}s] offset {task}s) > {BACKLOG_NOISE}\n"
+            f"max_over_time({ready}[{_WINDOW}])\n"
+            f"  - max_over_time({ready}[{_WINDOW}] offset {_WINDOW}) > {BACKLOG_NOISE}\n"
             f"and {ready} > 0",
             _in_any_queue(lambda before, now: now.ready - before.ready > BACKLOG_NOISE),
             # A single burst keeps the rule true for one period, so this has to be longer.
@@ -240,9 +257,7 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
         Rule(
             "WaitsTooLong",
             f"The last message in the queue will wait more than {wait:g} s.",
-            f"{ready} / on (vhost, queue)\n"
-            f"  {_per_queue('rate', ACKNOWLEDGED, task + short)}\n"
-            f"> {wait:g} < +Inf",
+            f"{ready} / on (vhost, queue)\n  {_per_queue('rate', ACKNOWLEDGED)}\n> {wait:g} < +Inf",
             _in_any_queue(lambda before, now: _expected_wait(before, now) > wait),
             # By then, the rate no longer includes the idle time before a burst.
             for_=task + short,
@@ -266,11 +281,12 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
         Rule(
             "BrokerAway",
             "The broker isn't responding.",
-            f'max_over_time(up{{job="rabbitmq"}}[{3 * short}s]) == 0',
+            'up{job="rabbitmq"} == 0',
             lambda before, now: now.down,
             for_=1,
         ),
     )
+    return tuple(replace(rule, promql=rule.promql.replace(_WINDOW, f"{rule.over}s")) for rule in rules)
 
 
 #: The built-in rules, for tasks that take up to 15 seconds and messages that may wait up to 10 seconds.

@@ -42,6 +42,42 @@ class Alert:
         return self.rule.name
 
 
+class AlertTracker:
+    """Turns successive snapshots into alerts, for a ``Watcher`` and for ``labkit metrics``."""
+
+    def __init__(self) -> None:
+        self.snapshots: list[Snapshot] = []
+        self.alerts: list[Alert] = []
+        self._active: dict[str, dict[str, Alert]] = {}  # by rule, then by queue
+
+    @property
+    def pending(self) -> list[Alert]:
+        """The alerts whose condition holds, but hasn't held for long enough yet."""
+        return [alert for alert in self.alerts if alert.raised is None and alert.until is None]
+
+    def update(self, now: Snapshot, rules: Iterable[Rule]) -> None:
+        """Add a snapshot, and start, raise or end the alerts of these rules."""
+        self.snapshots.append(now)
+        for rule in rules:
+            queues = [
+                queue for queue in rule.true_for(self.snapshots) if not self._is_raised(rule.unless, queue)
+            ]
+            active = self._active.setdefault(rule.name, {})
+            for queue in active.keys() - queues:
+                active.pop(queue).until = now.time
+            for queue in queues:
+                if queue not in active:
+                    active[queue] = Alert(rule, now.time, queue=queue)
+                    self.alerts.append(active[queue])
+                alert = active[queue]
+                if alert.raised is None and now.time - alert.since >= rule.for_:
+                    alert.raised = now.time
+
+    def _is_raised(self, name: str, queue: str) -> bool:
+        alert = self._active.get(name, {}).get(queue)
+        return alert is not None and alert.raised is not None
+
+
 class Watcher(threading.Thread):
     """Check alert rules against a broker's metrics in a background thread.
 
@@ -90,10 +126,10 @@ class Watcher(threading.Thread):
         super().__init__(name="alerts", daemon=True)
         self.interval = checks.seconds("interval", interval)
         self.rules = tuple(rules)
-        self.snapshots: list[Snapshot] = []
-        self.alerts: list[Alert] = []
+        self._tracker = AlertTracker()
+        self.snapshots: list[Snapshot] = self._tracker.snapshots
+        self.alerts: list[Alert] = self._tracker.alerts
         self.problem = ""
-        self._true: dict[str, dict[str, Alert]] = {}  # by rule, then by queue
         self._stop_event = threading.Event()
         self._clock = clock
         self._new_reader = lambda: MetricsReader(broker, queues or None, clock)
@@ -143,27 +179,12 @@ class Watcher(threading.Thread):
             except LabError as error:
                 self.problem = error.what
                 self._close()
-                self._test_rules(Snapshot(self._clock(), down=True))
+                self._tracker.update(Snapshot(self._clock(), down=True), self.rules)
         self._close()
 
     def _check(self) -> None:
         self._reader = self._reader or self._new_reader()
-        self._test_rules(self._reader.take())
-
-    def _test_rules(self, now: Snapshot) -> None:
-        self.snapshots.append(now)
-        for rule in self.rules:
-            queues = rule.true_for(self.snapshots)
-            pending = self._true.setdefault(rule.name, {})
-            for queue in pending.keys() - queues:
-                pending.pop(queue).until = now.time
-            for queue in queues:
-                if queue not in pending:
-                    pending[queue] = Alert(rule, now.time, queue=queue)
-                    self.alerts.append(pending[queue])
-                alert = pending[queue]
-                if alert.raised is None and now.time - alert.since >= rule.for_:
-                    alert.raised = now.time
+        self._tracker.update(self._reader.take(), self.rules)
 
     def _close(self) -> None:
         if self._reader is not None:

@@ -1,7 +1,8 @@
 """Show a broker's queues, workers and counters, any problems with the workers, and any alerts that would be raised.
 
 The problems are the ones that `labkit loads` finds. They don't affect the exit status, which is 1 if an alert would be
-raised.
+raised. An alert's condition has to hold for as long as its rule requires, so the command watches for up to 25 more
+seconds to see whether a problem lasts.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     arguments.add_option(parser, "--queue Q", queue, arguments.name)
     duration = (
-        "how long to watch; if your tasks take over 15 seconds, allow more time than the longest one, so that a slow"
-        " worker isn't reported as stuck (default: 3, or up to 20 to confirm a problem)"
+        "the minimum time to watch; if your tasks take over 15 seconds, allow more time than the longest one, so that"
+        " a slow worker isn't reported as stuck (default: 5)"
     )
     arguments.add_option(parser, "--seconds S", duration, arguments.duration)
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from labkit import management
-from labkit.alerts import RULES, MetricsReader, Snapshot, named
-from labkit.base.progress import say
+from labkit.alerts import RULES, Alert, MetricsReader, Snapshot, named, rules_for
+from labkit.alerts.rules import LONGEST_TASK
+from labkit.alerts.watcher import AlertTracker
+from labkit.base.progress import say, waiting
 from labkit.base.words import listed, plural
 from labkit.brokers import Broker
 from labkit.lab import virtual_host
@@ -18,16 +20,15 @@ from labkit.results.table_text import text_table
 from labkit.watch.metrics_findings import QueueFindings
 
 COUNTERS = ("delivered", "acknowledged", "redelivered", "dead_lettered", "unroutable")
-DEFAULT_SECONDS = 3.0
+DEFAULT_SECONDS = named("RedeliveryLoop").over
 POLL_SECONDS = 1.0
-STUCK = "NothingAcknowledged"  # the rule that a long task also makes true for a while
+MAX_EXTRA_SECONDS = max(rule.for_ for rule in RULES) + 2 * POLL_SECONDS  # to confirm a pending alert
 
 
 def report(broker: Broker, *, has_url: bool, queue: str | None, seconds: float | None) -> bool:
     """Print the state of the broker, or of one queue. Return True if an alert would be raised.
 
-    Without ``has_url``, it also looks at the virtual hosts of open labs. Without ``seconds``, it watches for as long as
-    a problem needs to be confirmed.
+    Without ``has_url``, it also looks at the virtual hosts of open labs. It watches for at least ``seconds``.
     """
     names = [broker.vhost] if has_url else _virtual_hosts(broker)
     with contextlib.ExitStack() as stack:
@@ -35,39 +36,34 @@ def report(broker: Broker, *, has_url: bool, queue: str | None, seconds: float |
         if queue and not any(look.earlier for look in looks):
             looks[0].api.queue(queue)  # QueueMissingError
         findings = QueueFindings([(look.api, look.earlier) for look in looks], only_shared=not queue)
-        before = _together(looks)
         stack.enter_context(findings)
-        time.sleep(seconds or DEFAULT_SECONDS)
-        now = _together(looks)
-        stuck = named(STUCK).queues(before, now)
-        if stuck and seconds is None:
-            now, stuck = _wait_for_long_tasks(looks, before, now, stuck)
+        tracker = track_alerts(lambda: _together(looks), seconds or DEFAULT_SECONDS)
         queues = {name: state for look in looks for name, state in look.queues().items()}
         workers = [channel for look in looks for channel in look.api.channels() if channel.consumer_count]
         if queue:
             workers = [worker for worker in workers if queue in worker.queues]
-        _print_tables(queues, workers, before, now)
+        _print_tables(queues, workers, tracker.snapshots[0], tracker.snapshots[-1])
         findings.finish(may_wait=seconds is None)
     findings.print()
-    return _print_alerts(before, now, stuck, has_findings=findings.has_findings)
+    return _print_alerts(tracker, has_findings=findings.has_findings)
 
 
-def _wait_for_long_tasks(
-    looks: Sequence[Look], before: Snapshot, now: Snapshot, stuck: list[str]
-) -> tuple[Snapshot, list[str]]:
-    """Wait until these queues make progress, or longer than a task may take.
-
-    Return the last snapshot, and the queues that are still stuck.
-    """
-    rule = named(STUCK)
-    say(
-        f"No acknowledgements from {listed(stuck)} yet. Watching for up to {rule.for_:g} s in case a task is slow.\n"
-    )
-    while stuck and now.time - before.time < rule.for_:
-        time.sleep(POLL_SECONDS)
-        now = _together(looks)
-        stuck = [name for name in rule.queues(before, now) if name in stuck]
-    return now, stuck
+def track_alerts(take: Callable[[], Snapshot], seconds: float) -> AlertTracker:
+    """Check the rules for ``seconds``, and then while a pending alert can be raised within ``MAX_EXTRA_SECONDS``."""
+    # Users with long tasks ask for a watch that outlasts a task.
+    stuck = named("NothingAcknowledged", rules_for(longest_task=max(LONGEST_TASK, seconds)))
+    rules = [stuck if rule.name == stuck.name else rule for rule in RULES]
+    tracker = AlertTracker()
+    tracker.update(take(), rules)
+    end = tracker.snapshots[0].time + seconds
+    while tracker.snapshots[-1].time < end:
+        time.sleep(min(POLL_SECONDS, seconds))
+        tracker.update(take(), rules)
+    with waiting("Checking whether a problem lasts long enough to raise an alert"):
+        while any(alert.since + alert.rule.for_ <= end + MAX_EXTRA_SECONDS for alert in tracker.pending):
+            time.sleep(POLL_SECONDS)
+            tracker.update(take(), rules)
+    return tracker
 
 
 def _print_tables(
@@ -102,24 +98,29 @@ def _print_tables(
     say("\n" + text_table([_counted(name, before, now) for name in COUNTERS], heads, align=_align(1, 2)))
 
 
-def _print_alerts(before: Snapshot, now: Snapshot, stuck: list[str], *, has_findings: bool) -> bool:
-    """Print the alerts that would be raised, each with its queues. Return True if there are any."""
-    lines = []
-    for rule in RULES:
-        queues = stuck if rule.name == STUCK else rule.queues(before, now)
-        if queues:
-            lines.append(f"  - {rule.name} ({listed(queues)}): {rule.sentence}")
-        elif not rule.per_queue and rule.test(before, now):
-            lines.append(f"  - {rule.name} (broker-wide): {rule.sentence}")
-    if lines:
-        say(f"\nIf these conditions persisted, they would raise {plural(len(lines), 'alert')}:")
-    elif has_findings:
-        say("\nNone of the alert rules would fire for this, so the exit status is 0.")
+def _print_alerts(tracker: AlertTracker, *, has_findings: bool) -> bool:
+    """Print the alerts that would be raised, and those that are still pending. Return True if any would be raised."""
+    raised = _alert_lines([alert for alert in tracker.alerts if alert.raised is not None])
+    if tracker.pending:
+        names = sorted({f"{alert.name} ({alert.queue})" for alert in tracker.pending})
+        say(f"\nThe watch ended before it could confirm or rule out {listed(names)}.")
+    if raised:
+        say("\n".join([f"\nThis would raise {plural(len(raised), 'alert')}:", *raised]))
+    elif has_findings or tracker.pending:
+        say("\nNone of the alert rules fired during the watch, so the exit status is 0.")
     else:
         say("\nNothing here would raise an alert.")
-    for line in lines:
-        say(line)
-    return bool(lines)
+    return bool(raised)
+
+
+def _alert_lines(alerts: Sequence[Alert]) -> list[str]:
+    """Return a line for each rule that has one of these alerts, with its queues."""
+    lines = []
+    for rule in RULES:
+        queues = {alert.queue or "broker-wide" for alert in alerts if alert.name == rule.name}
+        if queues:
+            lines.append(f"  - {rule.name} ({listed(sorted(queues))}): {rule.sentence}")
+    return lines
 
 
 def _virtual_hosts(broker: Broker) -> list[str]:

@@ -1,83 +1,15 @@
-"""Which alerts two minutes of a queue's history raise, next to a busy and healthy queue: in Python and in PromQL."""
+"""Which alerts a queue's history raises, next to a busy and healthy queue, in a watcher and in ``metrics``."""
 
-import json
-import subprocess
-from typing import NamedTuple
+from types import SimpleNamespace
 
 import pytest
 from prometheus_client.samples import Sample
-from support.needs import needs_program
+from support.alert_histories import HISTORIES, SECONDS, START, Queue, healthy, snapshot_of
 
-from labkit.alerts import RULES, Snapshot, Watcher, rules_for, watcher
-from labkit.alerts.queue_activity import ActivityTracker, QueueActivity
+from labkit.alerts import RULES, Watcher, rules_for, watcher
+from labkit.alerts.queue_activity import ActivityTracker
 from labkit.errors import UsageError
-from labkit.exercises.lesson_08.real_prometheus import rule_file
-
-SECONDS = range(120)
-START = 20  # the second at which something changes
-
-
-class Queue(NamedTuple):
-    ready: int = 0
-    consumers: int = 0
-    unacknowledged: int = 0
-    acknowledged: int = 0
-    redelivered: int = 0
-
-
-def healthy(second):
-    """A queue that would hide problems in a sum: it drains fast, and gains a consumer when the other loses one."""
-    return Queue(
-        ready=max(0, 400 - 100 * second),
-        consumers=1 + (second >= START),
-        unacknowledged=5,
-        acknowledged=100 * second,
-    )
-
-
-def bursts(second):
-    """Every 10 s, 30 tasks arrive, and the worker processes 20."""
-    return Queue(30 * (second // 10 + 1) - 2 * second, 1, 1, 2 * second)
-
-
-def one_burst(second):
-    """After a quiet period, 90 tasks arrive at once, and the worker processes 10 per second."""
-    done = min(90, 10 * max(0, second - START))
-    ready = 90 - done if second >= START else 0
-    return Queue(ready, 1, min(1, ready), done)
-
-
-def one_batch(second):
-    """After a quiet period, 500 tasks arrive at once, and the worker processes 2 per second."""
-    done = 2 * max(0, second - START)
-    ready = 500 - done if second >= START else 0
-    return Queue(ready, 1, min(1, ready), done)
-
-
-def growing_bursts_that_drain(second):
-    size = 10 * (second // 10 + 1)
-    return Queue(size if second % 10 == 0 else 0, 1, 1, 100 * second)
-
-
-# Queue(ready, consumers, unacknowledged, acknowledged, redelivered) at each second, and the alerts that this raises
-HISTORIES = {
-    "idle": (lambda second: Queue(0, 1), set()),
-    "never acknowledged": (lambda second: Queue(0, 1, 5), {"NothingAcknowledged"}),
-    "stops acknowledging": (lambda second: Queue(0, 1, 5, min(second, START)), {"NothingAcknowledged"}),
-    "10 s tasks": (lambda second: Queue(0, 1, 1, second // 10), set()),
-    "10 s tasks and a long queue": (
-        lambda second: Queue(50 - second // 10, 1, 1, second // 10),
-        {"WaitsTooLong"},
-    ),
-    "fast loop": (lambda second: Queue(0, 1, 1, 0, 20 * second), {"RedeliveryLoop"}),
-    "slow loop": (lambda second: Queue(0, 1, 1, 0, second // 4), {"NothingAcknowledged"}),
-    "loses a consumer": (lambda second: Queue(0, 2 - (second >= START)), {"ConsumersFell"}),
-    "grows in bursts": (bursts, {"BacklogGrows", "WaitsTooLong"}),
-    "grows slowly": (lambda second: Queue(second // 2, 1, 1, 50 * second), {"BacklogGrows"}),
-    "one burst": (one_burst, set()),
-    "one batch": (one_batch, {"WaitsTooLong"}),
-    "growing bursts that drain": (growing_bursts_that_drain, set()),
-}
+from labkit.watch import metrics
 
 
 def raised(monkeypatch, rules=RULES, **histories):
@@ -92,20 +24,7 @@ def raised(monkeypatch, rules=RULES, **histories):
             second = next(seconds)
             if second == SECONDS[-1]:
                 watching._stop_event.set()
-            queues = {name: history(second) for name, history in histories.items()}
-            depths = {name: (queue.ready, queue.consumers) for name, queue in queues.items()}
-            activity = {
-                name: QueueActivity(queue.unacknowledged, queue.acknowledged, queue.redelivered)
-                for name, queue in queues.items()
-            }
-            return Snapshot(
-                second,
-                depths,
-                acknowledged=sum(queue.acknowledged for queue in activity.values()),
-                redelivered=sum(queue.redelivered for queue in activity.values()),
-                unacknowledged=sum(queue.unacknowledged for queue in activity.values()),
-                activity=activity,
-            )
+            return snapshot_of(second, {name: history(second) for name, history in histories.items()})
 
         def close(self):
             pass
@@ -120,6 +39,46 @@ def raised(monkeypatch, rules=RULES, **histories):
 def test_a_history_raises_its_alerts_for_its_own_queue(name, monkeypatch):
     history, alerts = HISTORIES[name]
     assert raised(monkeypatch, orders=history, other=healthy) == {(alert, "orders") for alert in alerts}
+
+
+def tracked_by_metrics(monkeypatch, history, seconds=metrics.DEFAULT_SECONDS):
+    """Return the names of the alerts that ``labkit metrics`` raises, and its tracker."""
+    monkeypatch.setattr(metrics, "time", SimpleNamespace(sleep=lambda _: None))
+    snapshots = (
+        snapshot_of(second, {"orders": history(second), "other": healthy(second)}) for second in SECONDS
+    )
+    tracker = metrics.track_alerts(lambda: next(snapshots), seconds)
+    return {alert.name for alert in tracker.alerts if alert.raised is not None}, tracker
+
+
+# These problems don't show, or not fully, during the first five seconds.
+LATE = {"stops acknowledging", "loses a consumer", "one batch", "grows slowly", "grows in bursts"}
+
+
+@pytest.mark.parametrize("name", HISTORIES)
+def test_metrics_raises_the_same_alerts_as_a_watcher(name, monkeypatch):
+    history, alerts = HISTORIES[name]
+    if name in LATE:
+        names, _ = tracked_by_metrics(monkeypatch, lambda second: history(second + START - 5), 15)
+    else:
+        names, _ = tracked_by_metrics(monkeypatch, history)
+    assert names == alerts
+
+
+@pytest.mark.parametrize(
+    ("name", "seconds"), [("idle", 5), ("a burst as the default watch ends", 7), ("never acknowledged", 15)]
+)
+def test_metrics_stops_when_no_alert_is_pending(name, seconds, monkeypatch):
+    _, tracker = tracked_by_metrics(monkeypatch, HISTORIES[name][0])
+    assert tracker.snapshots[-1].time == seconds
+
+
+def test_metrics_allows_a_task_to_take_as_long_as_the_watch(monkeypatch, capsys):
+    assert tracked_by_metrics(monkeypatch, lambda second: Queue(0, 1, 1), 60)[0] == {"NothingAcknowledged"}
+    _, tracker = tracked_by_metrics(monkeypatch, lambda second: Queue(0, 1, 1, second // 35), 60)
+    assert tracker.snapshots[-1].time == 60
+    assert not metrics._print_alerts(tracker, has_findings=False)
+    assert "NothingAcknowledged (orders)" in capsys.readouterr().out  # still pending
 
 
 def test_two_queues_that_take_turns_being_busy_do_not_add_up_to_an_alert(monkeypatch):
@@ -160,58 +119,3 @@ def test_before_rabbitmq_4_the_count_of_a_queue_survives_its_channels():
     assert acknowledged(a=10, b=3) == 13
     assert acknowledged(b=4) == 14
     assert acknowledged(b=4, c=2) == 16
-
-
-# ---------------------------------------------------------------- the same histories in PromQL
-
-
-def series(queue, history, counted_by):
-    """Return a history as the input of ``promtool test rules``."""
-    metrics = {
-        "queue_messages_ready": "ready",
-        "queue_consumers": "consumers",
-        "queue_messages_unacked": "unacknowledged",
-    }
-    for level in counted_by:
-        metrics[f"{level}_messages_acked_total"] = "acknowledged"
-        metrics[f"{level}_messages_redelivered_total"] = "redelivered"
-    return [
-        {
-            "series": f'rabbitmq_detailed_{metric}{{vhost="/",queue="{queue}",instance="node"}}',
-            "values": " ".join(str(getattr(history(second), field)) for second in SECONDS),
-        }
-        for metric, field in metrics.items()
-    ]
-
-
-@pytest.mark.night
-@needs_program("promtool")
-@pytest.mark.parametrize("counted_by", [["queue", "channel"], ["channel"]], ids=["4.x", "3.x"])
-def test_prometheus_raises_the_same_alerts(counted_by, tmp_path):
-    # The other rules have no input here.
-    rules = [rule for rule in RULES if rule.per_queue]
-    (tmp_path / "rules.yml").write_text(json.dumps(rule_file(rules)))
-    fired = 'max by (alertname, queue) (max_over_time(ALERTS{alertstate="firing"}[1h]))'
-    tests = [
-        {
-            "name": name,
-            "interval": "1s",
-            "input_series": series("orders", history, counted_by) + series("other", healthy, counted_by),
-            "promql_expr_test": [
-                {
-                    "expr": fired,
-                    "eval_time": f"{SECONDS[-1]}s",
-                    "exp_samples": [
-                        {"labels": f'{{alertname="{alert}",queue="orders"}}', "value": 1} for alert in alerts
-                    ],
-                }
-            ],
-        }
-        for name, (history, alerts) in HISTORIES.items()
-    ]
-    suite = {"rule_files": ["rules.yml"], "evaluation_interval": "1s", "tests": tests}
-    (tmp_path / "tests.yml").write_text(json.dumps(suite))
-    result = subprocess.run(
-        ["promtool", "test", "rules", "tests.yml"], cwd=tmp_path, capture_output=True, text=True
-    )
-    assert result.returncode == 0, result.stdout + result.stderr

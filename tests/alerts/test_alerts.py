@@ -158,10 +158,6 @@ def test_no_rule_is_true_for_an_empty_or_a_restarted_broker(rule):
     assert not rule.test(replace(WELL, redelivered=9, dead_lettered=9, unroutable=9, queues={}), nothing)
 
 
-def test_a_loop_is_the_loops_alert_alone():
-    assert not named("NothingAcknowledged").test(WELL, later(redelivered=50))
-
-
 def test_requeued_messages_of_a_crashed_worker_are_no_redelivery_loop():
     assert not named("RedeliveryLoop").test(WELL, later(redelivered=10, acknowledged=101))
 

@@ -21,8 +21,8 @@ def test_it_shows_queues_workers_and_counters_and_the_number_of_alerts(broker, m
         lab.publish(queue, tasks.equal(count, cost=0))
         until(lambda: lab.management.queue(queue).acknowledged == expected, "the broker to count the acks")
 
-    # The work replaces the pause between the two readings, so the test doesn't depend on the machine's speed.
-    monkeypatch.setattr(metrics, "time", SimpleNamespace(sleep=lambda seconds: process(3)))
+    # The work replaces the first pause between readings, so the test doesn't depend on the machine's speed.
+    pause_with(monkeypatch, lambda: process(3))
     with Lab("metrics", progress=False, on_progress=lambda *_: None) as lab:
         queue = lab.queue("jobs")
         lab.workers(1, queue, names=["Ada"], prefetch=5)
@@ -103,7 +103,7 @@ def pause_with(monkeypatch, *steps):
 
 @pytest.mark.parametrize("options", [["--seconds", "1"], ["--queue", "stuck"]], ids=" ".join)
 def test_a_busy_queue_does_not_hide_a_stuck_one(holding, monkeypatch, capsys, options):
-    pause_with(monkeypatch, holding)
+    pause_with(monkeypatch, holding, *[lambda: None] * 10, holding)
     assert cli.main(["metrics", *options]) == 1
     (alert,) = [line for line in capsys.readouterr().out.splitlines() if "NothingAcknowledged" in line]
     assert "stuck" in alert
@@ -111,13 +111,26 @@ def test_a_busy_queue_does_not_hide_a_stuck_one(holding, monkeypatch, capsys, op
 
 
 def test_a_task_that_takes_ten_seconds_is_not_an_alert(holding, monkeypatch, capsys):
-    pause_with(monkeypatch, *[lambda: None] * 7, holding)
+    pause_with(monkeypatch, *[lambda: None] * 9, holding)
     status = cli.main(["metrics", "--queue", "busy"])
     printed = capsys.readouterr().out
     assert status == 0, printed
-    assert "in case a task is slow" in printed
     assert "Acked in 10 s" in printed
     assert "stuck" not in printed
+
+
+def test_a_burst_that_drains_in_two_seconds_is_not_an_alert(lab, channel, monkeypatch, capsys):
+    def burst():
+        lab.publish(queue, tasks.equal(30))
+        until(lambda: lab.depth(queue) == (30, 0), "the burst to arrive")
+
+    queue = lab.queue("burst")
+    monkeypatch.setenv("LABKIT_VHOST", lab.broker.vhost)
+    pause_with(monkeypatch, burst, lambda: None, lambda: channel.queue_purge(queue))
+    status = cli.main(["metrics", "--queue", queue, "--seconds", "1"])
+    printed = capsys.readouterr().out
+    assert status == 0, printed
+    assert "Acked in 3 s" in printed
 
 
 def test_queues_in_use_come_first_and_the_others_show_which_lesson_has_them(broker, channel, new_queue):

@@ -52,7 +52,7 @@ def reveal_slowest_alert(lab: Lab, prediction: Prediction, seen: list[Watched]) 
         latest.failure.name,
         "An event, such as a killed worker, shows up within a second. To be sure that nothing is being"
         " acknowledged, a rule has to wait longer than the longest task takes. To be sure that a backlog keeps"
-        " growing, a rule has to wait longer than a burst of traffic lasts.",
+        " growing, or that messages keep being redelivered, a rule has to wait longer than a single burst lasts.",
         restated="Which failure took longest to detect?",
     )
     claims: Claims = {
