@@ -195,7 +195,7 @@ def test_a_missing_program_is_reported_with_the_command_that_installs_it(monkeyp
     monkeypatch.setenv("CI", ci)
     monkeypatch.setattr(needs.shutil, "which", lambda name: name == "brew")
     with pytest.raises(BaseException, match="brew install prometheus") as raised:
-        needs.missing(needs.how_to_install("promtool"))
+        needs.missing(needs.how_to_install("prometheus"))
     assert raised.type is outcome.Exception
 
 

@@ -1,4 +1,4 @@
-"""Unpack RabbitMQ, Erlang and pip from Debian's packages into the lab's state folder. Standard library only.
+"""Unpack RabbitMQ, Erlang and tools from Debian's packages into the lab's state folder. Standard library only.
 
 This needs no root, leaves the system as it is, and takes a third of the time of ``apt-get install``: the packages'
 set-up scripts prepare a broker for the whole machine, which the lab does not use. apt checks signatures and hashes.
@@ -65,13 +65,22 @@ def unpack_rabbitmq() -> None:
 
 def pip_wheels() -> Path:
     """Return the folder with pip's wheel, after downloading it if needed. Raises SetupError with apt's reason."""
-    folder = state_directory() / "pip"
+    return unpack_package([PIP], state_directory() / "pip") / "usr/share/python-wheels"
+
+
+def unpack_package(names: list[str], folder: Path) -> Path:
+    """Unpack a package without its dependencies into ``folder``, unless that exists, and return the folder.
+
+    ``names`` are the package's names in different releases, and the first one that apt knows is used. Raises SetupError
+    with apt's reason.
+    """
     require_trusted_owner(folder)
     if not folder.is_dir():
         with _apt_options() as (work, options):
-            _unpack([PIP], "pip", work, options)
+            known = (name for name in names[:-1] if _output_of(["apt-cache", *options, "madison", name]))
+            _unpack([next(known, names[-1])], folder.name, work, options)
             _put(work / "root", folder)
-    return folder / "usr/share/python-wheels"
+    return folder
 
 
 @contextlib.contextmanager

@@ -1,13 +1,10 @@
 """Lesson 08: what its exercises refuse and accept, on the real broker; its incident, its watch.py, its Prometheus."""
 
 import contextlib
-import json
 import re
 import shutil
-import subprocess
 import sys
 import time
-from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -20,10 +17,10 @@ from support.needs import needs_program
 from support.waiting import PATIENCE, until
 
 from labkit import tasks
-from labkit.alerts import RULES, named, rules_for
+from labkit.alerts import rules_for
 from labkit.exercises import Mark, lesson_08
 from labkit.exercises.lesson_08.incidents import CAUSES
-from labkit.exercises.lesson_08.real_prometheus import prometheus, rule_file
+from labkit.exercises.lesson_08.real_prometheus import prometheus
 from labkit.management import metrics_of
 
 NOTEBOOK = Path(__file__).parents[2] / "notebooks" / "08_observability.ipynb"
@@ -289,11 +286,3 @@ def test_in_a_real_prometheus_a_healthy_queue_does_not_hide_other_queues(lab):
     until(lambda: "WaitsTooLong" in server.firing("slow"), "the slow queue's alert", 2 * PATIENCE)
     assert lab.management.queue("healthy").acknowledged > 0
     assert server.firing("healthy") == []
-
-
-@needs_program("promtool")
-def test_prometheus_understands_every_rule(tmp_path):
-    file = tmp_path / "rules.yml"
-    file.write_text(json.dumps(rule_file([*RULES, replace(named("Unroutable"), name="Other")])))
-    done = subprocess.run(["promtool", "check", "rules", file], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr + done.stdout

@@ -18,7 +18,6 @@ NEEDED_BY_FIXTURE = {
     "mypy": MYPY,
 }
 INSTALL_COMMANDS = {"apt-get": "sudo apt-get install", "dnf": "sudo dnf install", "brew": "brew install"}
-PACKAGES = {"promtool": "prometheus"}  # where the name isn't that of the program
 
 
 def needs_of(item):
@@ -33,7 +32,7 @@ def how_to_install(program):
         return "pwsh isn't installed. Run: conda install -c conda-forge powershell"
     if command is None:
         return f"{program} isn't installed. Install it with your package manager, and put it on the PATH."
-    return f"{program} isn't installed. Run: {command} {PACKAGES.get(program, program)}"
+    return f"{program} isn't installed. Run: {command} {program}"
 
 
 def needs_program(program):
