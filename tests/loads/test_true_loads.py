@@ -1,5 +1,7 @@
 """No title, label or number of the load chart contradicts what really happened."""
 
+import statistics
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -8,8 +10,8 @@ from support.random_experiments import run_all
 from support.simulated_statistics import simulated_run
 
 from labkit.ledger import Kind
-from labkit.loads import patterns
 from labkit.loads.series import LoadSeries
+from labkit.loads.uneven import uneven_load
 from labkit.results.run import Run
 
 TRANSIT = 1.0  # seconds for which a busy machine may keep a worker from reading a delivery
@@ -43,12 +45,22 @@ def test_the_curves_of_a_simulated_run_are_true(seed):
     assert [claim for claim, is_true in curve_claims(run, Record(run, 0.0)) if not is_true] == []
 
 
-def test_an_imbalance_is_only_reported_if_it_lasted_for_longer_than_two_workers_can_be_apart():
-    found = [(run, patterns.imbalance(series_of(run))) for run in map(simulated_run, range(300))]
-    imbalances = [(Record(run, 0.0), imbalance) for run, imbalance in found if imbalance]
-    assert len(imbalances) > 30
-    for record, imbalance in imbalances:
-        assert record.was_imbalanced(*imbalance[:4]), imbalance
+def test_the_time_with_uneven_load_matches_the_record():
+    errors = []
+    for run in map(simulated_run, range(300)):
+        series = series_of(run)
+        uneven = uneven_load(series)
+        record = Record(run, 0.0)
+        for sample in uneven.samples:
+            assert record.allows_uneven(sample.time, sample.busy, sample.idle, uneven.idle_load)
+        if uneven.is_lasting and not uneven.idle_load and not record.left_at:
+            times = [tenth / 10 for tenth in range(int(10 * series.duration))]
+            moments = [[record.loads(name, time, time)[0] for name in record.workers] for time in times]
+            errors.append(
+                abs(uneven.seconds - sum(max(loads) > 1 and not min(loads) for loads in moments) / 10)
+            )
+    assert len(errors) > 15
+    assert statistics.median(errors) < 1
 
 
 @pytest.mark.parametrize("seed", range(5))

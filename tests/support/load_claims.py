@@ -30,6 +30,9 @@ class Record:
         self.left_at = {}
         self.redelivered = {name: set() for name in self.workers}
         origin = run.ledger.first_task_time()
+        series = LoadSeries(run.loads, origin)
+        numbers = zip(series.times, *(curve.values for curve in series.workers.values()), strict=True)
+        self.sampled_at = [time for time, *loads in numbers if set(loads) - {None}]
         open_holds = {}
         for event in run.ledger.events():
             time = event.time - origin
@@ -64,17 +67,11 @@ class Record:
         possible = max(max(self.loads(name, in_transit=True)) for name in workers)
         return number <= possible and (not text.isdigit() or number >= certain)
 
-    def was_imbalanced(self, busiest, at_least, idlest, at_most):
-        """Return True if this held for the whole second by which two workers' numbers can be apart."""
-        first_answer = min(until for _, until in self.holds[busiest])
-        # If a worker keeps receiving tasks, its load is one lower between an acknowledgement and the next task.
-        dip = int(any(since >= first_answer for since, _ in self.holds[busiest]))
-        starts = {time + 1e-6 for name in (busiest, idlest) for hold in self.holds[name] for time in hold}
-        return not self.workers[idlest].automatic and any(
-            min(loads := self.loads(busiest, start, start + 1, in_transit=True)) >= at_least - dip
-            and max(loads) >= at_least
-            and max(self.loads(idlest, start, start + 1)) <= at_most
-            for start in starts
+    def allows_uneven(self, time, busy, idle, at_most):
+        """Return True if a sample at this time may show several tasks for a ``busy`` worker, and few for another."""
+        period = (time - LAG - SAMPLE_INTERVAL - self.transit, time + LAG)
+        return any(max(self.loads(name, *period, in_transit=True)) >= 2 for name in busy) and any(
+            min(self.loads(name, *period)) <= at_most and not self.workers[name].automatic for name in idle
         )
 
 
@@ -128,10 +125,10 @@ def _title_is_true(title, record):
     raise AssertionError(f"No check is known for the title {title!r}.")
 
 
-def _is_imbalance(record, equal_totals, busiest, at_least, idlest, at_most):
-    if equal_totals and len({worker.delivered for worker in record.workers.values()}) > 1:
-        return False
-    return record.was_imbalanced(busiest, int(at_least), idlest, int(at_most or 0))
+def _is_uneven(record, percent, busy, idle, least):
+    busy, idle = ([name] if name in record.workers else record.workers for name in (busy, idle))
+    possible = [record.allows_uneven(time, busy, idle, int(least != "none")) for time in record.sampled_at]
+    return 0 < int(percent) <= 100 * sum(possible) / len(possible)
 
 
 def _is_handover(record, gone, count, heirs):
@@ -167,8 +164,7 @@ def _are_totals(record, text):
 
 
 TITLES = {
-    r"(?:For a time, |(Despite equal totals, ))"
-    r"(\S+) held at least (\d+) tasks while (\S+) held (?:none|at most (\d+))": _is_imbalance,
+    r"In (\d+)% of the samples, (.+) had several tasks while (.+) had (none|at most one)": _is_uneven,
     r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
     r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept none": _is_automatic,
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,

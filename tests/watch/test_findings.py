@@ -16,7 +16,6 @@ from labkit.watch.findings import LESSONS
 from labkit.watch.queue_watch import DELETED, QueueWatch
 from labkit.watch.readings import MAX_LAG
 from labkit.watch.reports import BrokerState
-from labkit.watch.windows import WINDOW
 
 seeded = pytest.mark.parametrize("seed", range(int(os.environ.get("LABKIT_TEST_SEEDS", 12))))
 
@@ -103,7 +102,7 @@ def test_a_hoarder_is_found(seed):
     random = Random(seed)
     hoarder = Worker("hoarder", prefetch=random.choice([0, 250]))
     system = SimulatedSystem([hoarder, *crew(random, joins=1)], batch([Message(1)] * 250), random)
-    assert system.run(40) == {"hoarding"}
+    assert system.run(60) == {"hoarding"}
     assert system.watch.findings[0].workers == ("hoarder",)
 
 
@@ -117,17 +116,17 @@ def test_round_robin_buries_a_slow_worker_while_a_fast_one_is_mostly_idle(seed):
 
 
 @seeded
-def test_whatever_the_system_does_an_idle_worker_and_a_hoard_really_existed_at_the_same_time(seed):
+def test_the_measured_time_with_uneven_load_is_close_to_the_real_one(seed):
     random = Random(seed)
     workers = [Worker("first", prefetch=0), Worker("second", prefetch=random.choice([0, 1, 5]), joins=0.5)]
     tasks = [Message(random.choice([0.5, 2, 8])) for _ in range(random.randint(20, 40))]
     system = SimulatedSystem(workers, batch(tasks, poisson(random, 0.03, lambda: 4)), random)
     system.run(150)
-    claims = [(now, finding) for now, finding in system.seen if "second held none and" in finding.title]
-    assert claims
-    for now, finding in claims:
-        recent = system.truth[max(0, round((now - WINDOW - MAX_LAG) / TICK)) : round(now / TICK)]
-        assert any(held["first"] >= finding.size and held.get("second") == 0 for held in recent)
+    uneven = sum(
+        len(held) == 2 and max(held.values()) > 1 and not min(held.values()) for held in system.truth
+    )
+    assert uneven * TICK > 2 * MAX_LAG
+    assert system.watch.uneven_load.seconds == pytest.approx(uneven * TICK, abs=1.5 * MAX_LAG)
 
 
 @seeded
@@ -186,7 +185,7 @@ def watched(*reports):
     return watch
 
 
-def hoard(acknowledged=0, held=50, **idle):
+def hoard(acknowledged=0, held=250, **idle):
     """Return a report in which Ada has worked through some of the messages that she was given."""
     ada = channel("Ada", held=held - acknowledged, delivered=held, acknowledged=acknowledged, prefetch=0)
     counts = {"published": held, "delivered": held, "acknowledged": acknowledged}
@@ -208,7 +207,8 @@ def found(watch):
 def test_a_comparison_must_hold_for_longer_than_the_lag():
     assert found(watched(*hoards(6))) == {}
     assert needs_more_time(watched(*hoards(6)).readings)
-    assert warnings(watched(*hoards(7))) == [("hoarding", None)]
+    assert found(watched(*hoards(7))) == {"hoarding": False}
+    assert warnings(watched(*hoards(15))) == [("hoarding", None)]
     assert not needs_more_time(watched(*hoards(10)).readings)
 
 
@@ -217,13 +217,14 @@ def test_a_comparison_does_not_reach_across_a_gap():
     assert found(watched(*reports[:5], None, *reports[5:])) == {}
 
 
-@pytest.mark.parametrize("idle", [{"reported": False}, {"priority": -1}])
-def test_a_worker_without_numbers_or_with_a_low_priority_is_not_idle(idle):
-    assert "hoarding" not in found(watched(*hoards(10, **idle)))
+@pytest.mark.parametrize(("idle", "expected"), [({"reported": False}, None), ({"priority": -1}, False)])
+def test_a_worker_without_numbers_is_not_idle_and_one_with_a_low_priority_is_no_warning(idle, expected):
+    assert found(watched(*hoards(20, **idle))).get("hoarding") is expected
 
 
 def test_messages_that_are_all_held_equally_long_may_all_be_in_progress():
-    assert found(watched(*[hoard()] * 10))["hoarding"] is False
+    (finding,) = watched(*[hoard()] * 30).findings
+    assert (finding.warning, finding.covers) == (False, ("hoarding", "too-few-workers"))
 
 
 @pytest.mark.parametrize(("library", "warning"), [("Pika", True), ("py-amqp", False)])
@@ -232,14 +233,14 @@ def test_a_celery_worker_that_holds_nothing_may_be_busy_with_a_long_task(library
         report(
             sample.channels[0], channel("Ben", port=2, library=library, delivered=8, acknowledged=8), **counts
         )
-        for index, sample in enumerate(hoards(10))
-        for counts in [{"published": 58, "delivered": 58, "acknowledged": 8 + index}]
+        for index, sample in enumerate(hoards(15))
+        for counts in [{"published": 258, "delivered": 258, "acknowledged": 8 + index}]
     ]
     assert found(watched(*reports)) == {"hoarding": warning}
 
 
 def test_a_warning_that_has_ended_is_kept_with_the_time_when_it_last_applied():
-    watch = watched(*hoards(14), *[hoard(50)] * 20)
+    watch = watched(*hoards(14), None, *[hoard(250)] * 20)
     assert warnings(watch) == [("hoarding", 26)]
     assert "26 s" in watch.verdict.sentence
     assert watch.verdict.health == "warning"
@@ -338,7 +339,7 @@ def test_a_few_messages_that_a_delivery_limit_discards_are_a_warning(queue_type,
     assert found(watched(*map(sample, range(30))))["rejected"] == warning
 
 
-def test_a_backlog_that_another_finding_explains_is_not_shown_as_ended():
+def test_a_backlog_that_another_finding_explains_becomes_part_of_it():
     def sample(index):
         acknowledged = 4 * min(index, 12)
         counts = {"delivered": acknowledged + 1, "acknowledged": acknowledged}
@@ -349,14 +350,10 @@ def test_a_backlog_that_another_finding_explains_is_not_shown_as_ended():
             **counts,
         )
 
-    stall, growth = watched(*map(sample, range(30))).findings
+    (stall,) = watched(*map(sample, range(30))).findings
     assert (stall.problem, stall.warning) == ("not-acknowledging", True)
-    assert (growth.problem, growth.last_seen, growth.is_over, growth.size) == (
-        "too-few-workers",
-        None,
-        True,
-        9 * 29 - 48,
-    )
+    assert stall.covers == ("too-few-workers",)
+    assert f"to {9 * 29 - 48 + 1} in" in stall.evidence
 
 
 def test_a_job_that_drains_the_queue_every_minute_gets_no_warning():

@@ -25,15 +25,12 @@ import pytest
 import requests
 import trustme
 from support.command_line import labkit_here
-from support.needs import missing_broker
+from support.default_broker import default_broker
 from support.node_packages import install_amqplib
 from support.terminal import Program
 from support.waiting import FOREVER, until
 
 from labkit import management
-from labkit.brokers import node_config
-from labkit.brokers.private_broker import PrivateBroker
-from labkit.errors import LabError
 from labkit.loads.series import LoadSeries
 from labkit.watch import causes, summary
 from labkit.watch.address import management_api
@@ -93,23 +90,12 @@ del QUEUES["Celery-forgets"]
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory):
     """A private node without the lab's faster statistics. The user ``watcher`` may only use the monitoring API."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(node_config, "FRESH_STATISTICS", "")
-        patch.setattr(node_config, "QUORUM_TICK", 5000)
-        node = PrivateBroker(root=tmp_path_factory.mktemp("defaults"))
-        try:
-            node.require_program()
-        except LabError as error:
-            missing_broker(error)
-        try:
-            node.start(on_progress=lambda _: None)
-            with management.of(node) as api:
-                for user, tags in {"watcher": "monitoring", "outsider": "monitoring", "untagged": ""}.items():
-                    api.put(f"users/{user}", {"password": PASSWORD, "tags": tags})
-                api.put("permissions/%2F/watcher", {"configure": "^$", "write": "^$", "read": "^$"})
-            yield node
-        finally:
-            node.delete(on_progress=lambda _: None)
+    with default_broker(tmp_path_factory.mktemp("defaults")) as node:
+        with management.of(node) as api:
+            for user, tags in {"watcher": "monitoring", "outsider": "monitoring", "untagged": ""}.items():
+                api.put(f"users/{user}", {"password": PASSWORD, "tags": tags})
+            api.put("permissions/%2F/watcher", {"configure": "^$", "write": "^$", "read": "^$"})
+        yield node
 
 
 def login(url, user="watcher", password=PASSWORD):
@@ -300,7 +286,7 @@ def watched(broker, tmp_path_factory):
             is_diagnosed = all(problem in warnings(samplers[queue]) for queue, problem in expected.items())
             if (is_diagnosed and seconds >= MIN_WATCH) or time.monotonic() > deadline:
                 break
-        loads.wait_for("held none")
+        loads.wait_for("had none")
         loads.interrupt()
         loads.status = loads.end()
         metrics.status = metrics.end()
@@ -365,7 +351,7 @@ def test_a_queue_without_workers(watched):
 def test_connections_with_the_same_name_are_separate_workers_of_a_quorum_queue(watched):
     sampler = watched.samplers["quorum"]
     assert sorted(load.unacknowledged for load in sampler.watch.workers.values()) == [0, 30]
-    assert "hoarding" in problems(sampler)
+    assert sampler.watch.uneven_load.share > 0.7
 
 
 def test_a_standby_consumer_is_not_idle(watched):
@@ -374,7 +360,7 @@ def test_a_standby_consumer_is_not_idle(watched):
         ["active", "30"],
         ["standby (standby)", "0"],
     ]
-    assert "hoarding" not in problems(sampler)
+    assert sampler.watch.uneven_load.share == 0
 
 
 def test_a_channel_with_two_queues_is_only_blamed_on_the_one_whose_messages_it_holds(watched):
@@ -384,8 +370,8 @@ def test_a_channel_with_two_queues_is_only_blamed_on_the_one_whose_messages_it_h
     assert "can't be separated" in summary.blocks(empty)[-1]
     assert "both" in empty.watch.loads.note
     full = watched.samplers["full"]
-    assert "hoarding" in problems(full)
-    assert "\x1b" not in "".join(finding.title for finding in full.watch.findings)
+    assert full.watch.uneven_load.peaks == {"both": 30}
+    assert "\x1b" not in "".join(finding.title + finding.evidence for finding in full.watch.findings)
 
 
 def test_the_monitoring_tag_alone_shows_the_workers_but_not_the_queue(watched):

@@ -96,11 +96,11 @@ def test_no_healthy_system_ever_gets_a_warning(version):
 
 
 @every_version
-def test_a_finding_never_disappears_and_has_one_to_three_causes(version):
+def test_a_warning_never_disappears_and_has_one_to_three_causes(version):
     for history in watched(version).history.values():
         for earlier, later in itertools.pairwise(history):
-            assert {finding.problem for finding in earlier} <= {finding.problem for finding in later}
             warnings = {finding.problem for finding in earlier if finding.warning}
+            assert warnings <= {problem for each in later for problem in (each.problem, *each.covers)}
             assert all(each.warning for each in later if each.problem in warnings and each.last_seen is None)
             assert all(1 <= len(finding.causes) <= MAX_CAUSES for finding in later)
 
