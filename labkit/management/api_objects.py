@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from labkit.base.words import as_text
+from labkit.management.queue_settings import effective_setting
 
 QueueType = Literal["classic", "quorum"]
 
@@ -129,9 +130,9 @@ class Queue:
     def setting(self, name: str) -> Any:
         """Return a setting such as ``"max-length"``, or None if neither an argument nor a policy sets it.
 
-        See https://www.rabbitmq.com/docs/policies.
+        If both do, this is the value that RabbitMQ applies. See https://www.rabbitmq.com/docs/policies.
         """
-        return self.arguments.get(f"x-{name}", self.policy.get(name))
+        return effective_setting(self.type, name, self.arguments.get(f"x-{name}"), self.policy.get(name))
 
     @property
     def private(self) -> bool:

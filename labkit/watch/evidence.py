@@ -253,11 +253,9 @@ class QueueEvidence:
         return None if limit is None or limit < 0 else limit
 
     def limit(self, name: str) -> int | None:
-        """Return a limit such as ``"message-ttl"``, or None. Of an argument and a policy, the lower one applies."""
-        if self.queue is None:
-            return None
-        values = (self.queue.arguments.get(f"x-{name}"), self.queue.policy.get(name))
-        return min((value for value in values if isinstance(value, int)), default=None)
+        """Return the effective value of a limit such as ``"message-ttl"``, or None if there is none."""
+        value = self.queue.setting(name) if self.queue else None
+        return value if isinstance(value, int) else None
 
     @property
     def consumer_timeout(self) -> float | None:
