@@ -2,7 +2,7 @@
 
 RabbitMQ counts publishes, deliveries, redeliveries and acknowledgements for each queue. It doesn't count rejections,
 expiry, overflow or purges, nor messages that another queue dead-letters into this one. Those can only be found by
-subtraction, from the numbers of ready and held messages.
+subtraction, from the numbers of ready and held messages. Only traffic on AMQP 0-9-1 channels is counted at all.
 
 These two numbers can be several seconds older than the counters in the same response. A remainder therefore jitters,
 and it only counts if all readings at the end differ from all readings at the start.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import re
 from collections.abc import Sequence
 from functools import cached_property
 
@@ -19,6 +20,8 @@ CLIENTS = {"pika": "pika", "py-amqp": "Celery", "amqplib": "amqplib", "aiormq": 
 MIN_BATCH_SIZE = 5  # messages; steady workers report multiples of a smaller number by chance
 DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 MIN_BATCHES = 3  # reports in which whole prefetch windows were acknowledged
+# The tags that RabbitMQ gives to an AMQP 1.0 link, an MQTT subscription and a local shovel.
+UNCOUNTED_TAG = re.compile(r"\d+|mqtt|.*_receiver", re.S)
 
 
 def client_name(library: str) -> str:
@@ -64,8 +67,21 @@ class QueueEvidence:
 
     @cached_property
     def balance(self) -> MessageBalance | None:
-        """The balance over all readings."""
-        return balance(opening(self.readings), self.readings)
+        """The balance over all readings, or None if the API lacks some of its numbers."""
+        return None if self.has_uncounted_consumers else balance(opening(self.readings), self.readings)
+
+    @cached_property
+    def has_uncounted_consumers(self) -> bool:
+        """True if any reading has a consumer without an AMQP 0-9-1 channel, which is what counts deliveries."""
+        tags: set[str] = set()
+        for reading in self.readings:
+            # A new AMQP 0-9-1 consumer can look the same if it chose such a tag, but its channel soon appears.
+            if tags:
+                tags -= {consumer.tag for consumer in reading.subscriptions}
+            for consumer in reading.subscriptions if reading.unlisted else ():
+                if not consumer.channel and UNCOUNTED_TAG.fullmatch(consumer.tag):
+                    tags.add(consumer.tag)
+        return bool(tags) or (self.queue is not None and self.queue.type == "rabbit_mqtt_qos0_queue")
 
     @cached_property
     def counts(self) -> list[Load]:
@@ -233,14 +249,16 @@ class QueueEvidence:
     def keeps_only_the_latest(self) -> bool:
         """True if the queue pushes out its oldest messages at a length limit, and has never had a subscriber."""
         queue = self.queue
-        if (
-            queue is None
-            or queue.delivered
-            or self.now.consumers
-            or str(queue.setting("overflow")).startswith("reject")
-        ):
+        if queue is None or queue.delivered or self.now.consumers:
             return False
-        return self.limit("max-length") is not None or self.limit("max-length-bytes") is not None
+        return self.overflow == "drop-head"
+
+    @property
+    def overflow(self) -> str | None:
+        """What the queue does when it's full, such as ``"drop-head"``, or None if it has no length limit."""
+        if self.queue is None or (self.limit("max-length"), self.limit("max-length-bytes")) == (None, None):
+            return None
+        return self.queue.setting("overflow") or "drop-head"
 
     @property
     def delivery_limit(self) -> int | None:

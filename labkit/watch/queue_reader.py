@@ -1,4 +1,7 @@
-"""Read the chosen queues and what surrounds them. The requests grow with the pages of results, not with the queues."""
+"""Read the chosen queues and what surrounds them. The requests grow with the pages of results, not with the queues.
+
+The exception is a user without the ``monitoring`` tag, who only sees other users' consumers at each queue's own URL.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from urllib.parse import quote
 
+from labkit.base.log import ignoring
 from labkit.errors import AccessRefusedError, ManagementError
 from labkit.loads.uneven import family
 from labkit.management import Consumer, Management, NotFoundError, Queue
@@ -25,13 +29,12 @@ CONSUMER_FIELDS = (
 )  # fmt: skip
 QUEUE_COLUMNS = (
     "name,vhost,type,state,durable,exclusive,auto_delete,arguments,effective_policy_definition,messages_ready,"
-    f"messages_unacknowledged,messages_delayed,message_stats.get,message_stats.get_no_ack,{COUNTERS}"
+    f"consumers,messages_unacknowledged,messages_delayed,message_stats.get,message_stats.get_no_ack,{COUNTERS}"
 )
 VHOST_COLUMNS = "name,message_stats.publish,message_stats.drop_unroutable,message_stats.return_unroutable"
 MAX_ROUTES_AGE = 300.0  # seconds before the bindings are listed again
-MIN_UNEXPLAINED = (
-    4  # samples in a row with held messages that no worker has, before their holder is looked for
-)
+MAX_REREADS = 3  # queues in each sample that are read again in case their hidden consumers have been replaced
+MIN_UNEXPLAINED = 4  # samples in a row with held messages that no worker has, before looking for their holder
 
 Subscriptions = dict[QueueId, list[Consumer]]
 
@@ -67,6 +70,7 @@ class QueueReader:
         self._channels = ChannelReader(api)
         self._routes: tuple[float, DeadLetterRoutes] | None = None
         self._unexplained: dict[QueueId, int] = {}
+        self._unlisted: dict[tuple[QueueId, int], list[Consumer]] = {}  # by queue and number of consumers
         self.names = list(dict.fromkeys(names))
         self._select(self.names)
         self.is_single = len(self.exact) == 1 and not self._patterns
@@ -77,10 +81,12 @@ class QueueReader:
         all_consumers = functools.cache(self._list_consumers)
         queues: dict[QueueId, Queue | None]
         if self._reads_directly:
-            queues, consumers = self._read_directly()
+            queues, consumers = self._read_directly(QueueId(self._api.vhost, self.exact[0]))
         else:
             queues = self._list_queues(all_consumers())
             consumers = {queue: all_consumers().get(queue, []) for queue in queues}
+            if not self.access.is_monitor:
+                self._add_unlisted(queues, consumers)
         states = self._broker_states()
         has_alarm = any(state.alarms for state in states.values())
         channels = self._channels.read(consumers, all_consumers, has_alarm=has_alarm)
@@ -130,13 +136,12 @@ class QueueReader:
     def _can_read_directly(self) -> bool:
         """Return False if the queue's own URL doesn't work, as behind a proxy that decodes %2F."""
         try:
-            return bool(self._read_directly()[0])
+            return bool(self._read_directly(QueueId(self._api.vhost, self.exact[0]))[0])
         except (ManagementError, AccessRefusedError):
             return False
 
-    def _read_directly(self) -> tuple[dict[QueueId, Queue | None], Subscriptions]:
-        """Read the only queue together with its consumers, which saves listing those of all other queues."""
-        key = QueueId(self._api.vhost, self.exact[0])
+    def _read_directly(self, key: QueueId) -> tuple[dict[QueueId, Queue | None], Subscriptions]:
+        """Read one queue together with its consumers, which saves listing those of all other queues."""
         details = ",".join(f"consumer_details.{field}" for field in CONSUMER_FIELDS)
         path = f"queues/{quote(key.vhost, safe='')}/{quote(key.name, safe='')}"
         try:
@@ -168,6 +173,20 @@ class QueueReader:
         for row in rows(self._api, path, columns=",".join(("queue", *CONSUMER_FIELDS))):
             consumers[_queue_id(row.get("queue", {}))].append(Consumer.read(row))
         return dict(consumers)
+
+    def _add_unlisted(self, queues: Mapping[QueueId, Queue | None], consumers: Subscriptions) -> None:
+        """Add the consumers that the listing hides from this user, since their deliveries may not be counted."""
+        known = dict(list(self._unlisted.items())[MAX_REREADS:])
+        counts = {(key, queue.consumers) for key, queue in queues.items() if queue}
+        incomplete = {(key, count) for key, count in counts if count > len(consumers[key])}
+        self._unlisted = {entry: known[entry] for entry in known if entry in incomplete}
+        for key, count in incomplete:
+            if (key, count) not in known:
+                subscribed: list[Consumer] = []
+                with ignoring(ManagementError, AccessRefusedError):
+                    subscribed = self._read_directly(key)[1].get(key, [])
+                self._unlisted[key, count] = [row for row in subscribed if row not in consumers[key]]
+            consumers[key] = consumers[key] + self._unlisted[key, count]
 
     def _broker_states(self) -> dict[str, BrokerState]:
         alarms = tuple(self._api.alarms()) if self.access.is_monitor else None
