@@ -3,7 +3,8 @@
 A warning takes at least ``MIN_LOST`` messages, and more than the API's lag explains. In addition:
 
 - Undelivered messages that a dead-letter queue keeps must be 10% of those published. Delay queues, temporary queues
-  and queues that only keep the latest messages are exempt.
+  and queues that only keep the latest messages are exempt. Any share counts if there are signs of a purge or of
+  ``reject-publish``, because neither dead-letters.
 - Unacknowledged deliveries must be 10% of all deliveries, or 30% if a dead-letter queue keeps them, or 60% if they
   come back from it. Any share counts if the dead-letter exchange routes nowhere, or a delivery limit discards them.
 
@@ -13,6 +14,7 @@ A delay queue has a dead-letter exchange and has never had a worker. It also has
 
 from __future__ import annotations
 
+import itertools
 import re
 
 from labkit.base.words import duration, plural, some
@@ -45,6 +47,11 @@ PURGE = Cause(
     "Look for a purge in startup code, scheduled jobs and the management UI's access log.",
     "Remove the purge, and publish the messages again.",
 )
+BRIEF_CONSUMER = Cause(
+    "An AMQP 1.0 or MQTT consumer or a local shovel took them, and left before the API listed it.",
+    "Look for short-lived connections and shovels in the broker's log.",
+    "None is needed if that's intended. RabbitMQ doesn't count those deliveries.",
+)
 ENDLESS_RETRIES = Cause(
     "Messages that always fail loop through a retry queue, with no limit on their attempts, or each retry is copied"
     " to several queues.",
@@ -76,8 +83,7 @@ def is_delay_queue(evidence: QueueEvidence) -> bool:
     ttl = evidence.limit("message-ttl")
     if DELAY_NAME.search(queue.name) or (ttl is not None and ttl <= 1000 * LONGEST_DELAY):
         return True
-    is_limited = evidence.limit("max-length") is not None or evidence.limit("max-length-bytes") is not None
-    return not is_limited and evidence.balance is not None and evidence.balance.dropped.is_likely
+    return not evidence.overflow and evidence.balance is not None and evidence.balance.dropped.is_likely
 
 
 def dropped(evidence: QueueEvidence) -> QueueFinding | None:
@@ -95,18 +101,29 @@ def dropped(evidence: QueueEvidence) -> QueueFinding | None:
         lost = balance.missing
         step = "acknowledged"
     goes_nowhere = _missing_route(evidence)
-    if is_delay_queue(evidence) and not goes_nowhere:
+    refuses = evidence.overflow == "reject-publish"
+    if is_delay_queue(evidence):
+        # Its messages are meant to expire, but not to be refused.
+        may_bypass = refuses and _has_reached(evidence, 1)
+        causes = best(goes_nowhere, may_bypass and _overflow(evidence))
+    else:
+        may_bypass = _has_sudden_fall(evidence) or (refuses and _may_be_full(evidence))
+        causes = _dropping_causes(evidence)
+    if not causes:
         return None
+    fate = destination(evidence)
+    if queue.dead_letter_exchange is not None:
+        fate += f" RabbitMQ doesn't dead-letter messages that are {'refused or ' if refuses else ''}purged."
     is_by_design = queue.private or evidence.limit("max-length") == 1 or evidence.keeps_only_the_latest
-    is_kept = queue.dead_letter_exchange is not None and not goes_nowhere
+    is_kept = queue.dead_letter_exchange is not None and not goes_nowhere and not may_bypass
     how = "acknowledged automatically" if balance.automatic > balance.acknowledged else "acknowledged"
     is_much = lost.value >= MIN_LOST and (not is_kept or lost.value >= LOSS_SHARE * balance.published)
     return QueueFinding(
         "dropped",
         f"{_about(lost)} {_may_have(lost)}left the queue without being {step} in {evidence.span}",
         f"Meanwhile, {balance.published:,} were published and {balance.finished:,} {how}, and"
-        f" {backlog_change(evidence.readings)}. {_fate(evidence, lost)}",
-        best(goes_nowhere, *(() if is_delay_queue(evidence) else _dropping_causes(evidence))),
+        f" {backlog_change(evidence.readings)}. {_doubt(lost)}{fate}",
+        causes,
         warning=lost.is_certain and is_much and not is_by_design,
         size=lost.value,
     )
@@ -144,7 +161,7 @@ def rejected(evidence: QueueEvidence) -> QueueFinding | None:
         )
         is_serious = share >= LOOP_SHARE
     elif has_exchange or has_left:
-        sentences.append(_fate(evidence, count))
+        sentences.append(_doubt(count) + destination(evidence))
         # A worker may discard a message on purpose, but one that it returned was meant to be tried again.
         is_unintended = goes_nowhere or (not has_exchange and _may_reach_delivery_limit(evidence))
         least_share = 0 if is_unintended else LOOP_SHARE / 2 if has_exchange else LOSS_SHARE
@@ -199,67 +216,103 @@ def _may_have(count: Remainder) -> str:
     return "" if count.is_certain else "may have "
 
 
-def _fate(evidence: QueueEvidence, count: Remainder) -> str:
+def _doubt(count: Remainder) -> str:
     doubt = f"The API's lag could still explain up to {count.margin:,}, so watch for longer. "
-    return ("" if count.is_certain else doubt) + destination(evidence)
+    return "" if count.is_certain else doubt
 
 
 def _dropping_causes(evidence: QueueEvidence) -> Causes:
     """Return why messages may leave a queue without being delivered."""
-    queue = evidence.queue
-    first_step = KEEP_UP if evidence.now.consumers or evidence.is_polled else "Start a worker"
-    keep = "" if queue and queue.dead_letter_exchange is not None else f" Also {ADD_DEAD_LETTERS}."
-    expiry = overflow = None
-    if (ttl := evidence.limit("message-ttl")) is not None:
-        expiry = Cause(
-            f"They expire: the queue has a message TTL of {duration(ttl / 1000)}.",
-            "The queue's page in the management UI shows the TTL, as an argument or a policy.",
-            f"{first_step}, or raise the TTL.{keep}",
-        )
-    length = evidence.limit("max-length")
-    size = evidence.limit("max-length-bytes")
-    if queue and (length is not None or size is not None):
-        limit = plural(length, "message") if length is not None else f"{size:,} bytes"
-        if str(queue.setting("overflow")).startswith("reject-publish"):
-            overflow = Cause(
-                f"The queue is full at {limit}, so RabbitMQ refuses new messages.",
-                "Publishers get a nack if they use publisher confirms, and no error otherwise.",
-                f"{first_step}, or raise the limit. Make publishers use confirms and retry.",
-            )
-        else:
-            overflow = Cause(
-                f"The queue is full at {limit}, so each new message pushes out the oldest.",
-                "The queue's page in the management UI shows the limit, as an argument or a policy.",
-                f"{first_step}, or raise the limit.{keep}",
-            )
-    ready = [reading.ready or 0 for reading in evidence.readings]
-    is_at_limit = length is not None and max(ready) >= length
-    may_overflow = size is not None or (length is not None and 2 * max(ready) >= length)
-    is_sudden = ready[-1] < max(ready) / 2
-    targets = evidence.now.dead_letter_targets or ()
-    may_cycle = any(DELAY_NAME.search(target) or (queue and target == queue.name) for target in targets)
+    overflow = _overflow(evidence)
+    purge = _has_sudden_fall(evidence) and PURGE
     settings = best(
         evidence.keeps_only_the_latest and RING_BUFFER,
-        is_at_limit and overflow,
-        expiry,
-        may_overflow and overflow,
-        may_cycle and SILENT_CYCLE,
+        _has_reached(evidence, 1) and overflow,
+        _expiry(evidence),
+        _may_be_full(evidence) and overflow,
     )
-    if settings:
-        return best(*settings, is_sudden and PURGE)
-    return best(is_sudden and PURGE, OWN_EXPIRATION, overflow, PURGE)
+    causes = (
+        best(*settings, purge) if settings else best(purge, OWN_EXPIRATION, overflow, PURGE, BRIEF_CONSUMER)
+    )
+    # A fault in the dead-letter route only matters for messages that take that route.
+    bypassing = (PURGE, overflow) if evidence.overflow == "reject-publish" else (PURGE,)
+    if causes[0] in bypassing:
+        return best(*causes, _expiry(evidence) and _missing_route(evidence))
+    queue = evidence.queue
+    targets = evidence.now.dead_letter_targets or ()
+    may_cycle = any(DELAY_NAME.search(target) or (queue and target == queue.name) for target in targets)
+    return best(_missing_route(evidence), *settings, may_cycle and SILENT_CYCLE, *causes)
+
+
+def _expiry(evidence: QueueEvidence) -> Cause | None:
+    ttl = evidence.limit("message-ttl")
+    if ttl is None:
+        return None
+    return Cause(
+        f"They expire: the queue has a message TTL of {duration(ttl / 1000)}.",
+        "The queue's page in the management UI shows the TTL, as an argument or a policy.",
+        f"{_raise_limit(evidence, 'TTL')}{_keep_them(evidence)}",
+    )
+
+
+def _overflow(evidence: QueueEvidence) -> Cause | None:
+    if evidence.overflow is None:
+        return None
+    length = evidence.limit("max-length")
+    limit = f"{evidence.limit('max-length-bytes'):,} bytes" if length is None else plural(length, "message")
+    fix = _raise_limit(evidence, "limit")
+    if evidence.overflow == "drop-head":
+        return Cause(
+            f"The queue is full at {limit}, so each new message pushes out the oldest.",
+            "The queue's page in the management UI shows the limit, as an argument or a policy.",
+            f"{fix}{_keep_them(evidence)}",
+        )
+    return Cause(
+        f"The queue is full at {limit}, so RabbitMQ refuses new messages.",
+        "Publishers get a nack if they use publisher confirms, and no error otherwise.",
+        f"{fix} Make publishers use confirms and retry.",
+    )
+
+
+def _raise_limit(evidence: QueueEvidence, name: str) -> str:
+    if is_delay_queue(evidence):
+        return f"Raise the {name}."
+    first_step = KEEP_UP if evidence.now.consumers or evidence.is_polled else "Start a worker"
+    return f"{first_step}, or raise the {name}."
+
+
+def _keep_them(evidence: QueueEvidence) -> str:
+    has_exchange = evidence.queue is not None and evidence.queue.dead_letter_exchange is not None
+    return "" if has_exchange else f" Also {ADD_DEAD_LETTERS}."
+
+
+def _has_reached(evidence: QueueEvidence, share: float) -> bool:
+    """Return True if the ready messages have reached this share of the queue's maximum length."""
+    length = evidence.limit("max-length")
+    return length is not None and any((reading.ready or 0) >= share * length for reading in evidence.readings)
+
+
+def _may_be_full(evidence: QueueEvidence) -> bool:
+    return evidence.limit("max-length-bytes") is not None or _has_reached(evidence, 0.5)
+
+
+def _has_sudden_fall(evidence: QueueEvidence) -> bool:
+    """Return True if most of the ready messages vanished between two readings, as they do in a purge."""
+    # The deliveries behind a fall can be spread over two reports.
+    least = MIN_LOST + 2 * evidence.largest_delivery_step
+    ready = [reading.ready or 0 for reading in evidence.readings]
+    return any(earlier - later >= max(least, later) for earlier, later in itertools.pairwise(ready))
 
 
 def _rejecting_causes(evidence: QueueEvidence, *, comes_back: bool, is_most: bool) -> Causes:
     """Return why delivered messages may never be acknowledged."""
     if comes_back:
         return best(is_most and ENDLESS_RETRIES, SOME_RETRIES, ENDLESS_RETRIES)
-    has_exchange = evidence.queue is not None and evidence.queue.dead_letter_exchange is not None
     delivery_limit = Cause(
         f"They were returned so often that they reached the queue's delivery limit of {evidence.delivery_limit}.",
         "The worker's log shows the same messages failing or being interrupted repeatedly.",
         "Fix the error that causes the requeues, and pause between attempts or raise the limit."
-        + ("" if has_exchange else f" Also {ADD_DEAD_LETTERS}."),
+        + _keep_them(evidence),
     )
     is_redelivering = evidence.counts[-1].redelivered > evidence.counts[0].redelivered
     return best(
@@ -267,7 +320,7 @@ def _rejecting_causes(evidence: QueueEvidence, *, comes_back: bool, is_most: boo
         "Celery" in evidence.clients and UNKNOWN_TASK,
         FAILING_TASKS,
         not is_most and INVALID_MESSAGES,
-        is_redelivering and evidence.limit("message-ttl") is not None and _dropping_causes(evidence)[0],
+        is_redelivering and _expiry(evidence),
     )
 
 
