@@ -106,9 +106,9 @@ class Routing:
             return
         # A worker may declare a durable queue in place of a non-durable one that a restart has deleted.
         settings = self.queues.get(queue.name, QueueSettings(queue.type, bool(queue.durable)))
-        limits = (queue.arguments.get("x-delivery-limit"), queue.policy.get("delivery-limit"))
-        if valid_limits := [int(limit) for limit in limits if isinstance(limit, int) and limit >= 0]:
-            settings = replace(settings, delivery_limit=min(valid_limits))
+        limit = queue.setting("delivery-limit")
+        if isinstance(limit, int) and limit >= 0:
+            settings = replace(settings, delivery_limit=int(limit))
         for name in DROPPING_SETTINGS:
             if queue.setting(name) is not None:
                 settings = replace(settings, drops_by=name)

@@ -11,36 +11,20 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Literal, NamedTuple
 
 from labkit.base.words import duration, plural
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.watch import (
-    causes,
-    flow_symptoms,
-    loss_symptoms,
-    setting_symptoms,
-    uneven_symptoms,
-    worker_symptoms,
-)
+from labkit.watch import flow_symptoms, incidents, loss_symptoms, setting_symptoms, worker_symptoms
 from labkit.watch.evidence import QueueEvidence
-from labkit.watch.findings import Incidents, Problem, QueueFinding
+from labkit.watch.findings import QueueFinding
 from labkit.watch.readings import MAX_LAG, QueueReading
-from labkit.watch.windows import (
-    SUSTAINED,
-    TREND,
-    WINDOW,
-    backlog,
-    has_drained,
-    last_window,
-    queue_counts,
-    throughout,
-)
+from labkit.watch.windows import TREND, WINDOW, backlog, backlog_change, last_window, queue_counts, throughout
 
 Health = Literal["warning", "unsure", "unchecked", "healthy", "delaying", "idle"]
 
 MIN_WATCH = 2 * MAX_LAG + 4  # seconds; the first and the last readings of a balance must not overlap
+NOT_COUNTED = "RabbitMQ doesn't count deliveries to AMQP 1.0 or MQTT consumers, or to local shovels"
 
 
 class QueueVerdict(NamedTuple):
@@ -77,91 +61,8 @@ def diagnose(
         # Most queues of a large broker are empty and quiet.
         is_quiet = evidence.queue and evidence.queue == readings[0].queue and not backlog(evidence.now)
         if not is_quiet:
-            findings += _message_findings(evidence, statistics_age)
+            findings += incidents.message_findings(evidence, statistics_age)
     return [finding for finding in findings if finding]
-
-
-def _message_findings(evidence: QueueEvidence, statistics_age: float) -> list[QueueFinding | None]:
-    """Return what is happening to the messages, with one finding for each incident."""
-    dropped = loss_symptoms.dropped(evidence)
-    rejected = loss_symptoms.rejected(evidence)
-    redelivered = flow_symptoms.redelivered(evidence)
-    stranded = worker_symptoms.stranded(evidence)
-    if any(worker.blocked for worker in evidence.now.workers.values()):
-        return [dropped, rejected, redelivered, stranded]
-    no_workers = flow_symptoms.no_workers(evidence)
-    silence = flow_symptoms.standstill(evidence)
-    is_circulating = silence is not None and _is_circulating(evidence)
-    if silence and is_circulating:
-        silence = replace(silence, warning=False) if rejected or redelivered else None
-    silence = silence or worker_symptoms.silent_workers(evidence)
-    uneven = uneven_symptoms.uneven(evidence, statistics_age)
-    behind = flow_symptoms.falling_behind(evidence)
-    if uneven:
-        # What looked like one of these earlier in the watch was the uneven load building up.
-        earlier: dict[Problem, QueueFinding | None] = {
-            "not-acknowledging": silence,
-            "too-few-workers": behind,
-        }
-        uneven = replace(uneven, covers=tuple(problem for problem, now in earlier.items() if not now))
-    incidents = Incidents(dropped, rejected, redelivered, stranded, no_workers, silence, uneven, behind)
-    if is_circulating:
-        incidents.join(rejected or redelivered, silence)
-    if evidence.vanished and redelivered and not redelivered.warning:
-        incidents.join(no_workers or behind, redelivered)
-    if uneven and silence and set(silence.workers) & set(uneven.workers):
-        if _is_long_task(silence, evidence):
-            incidents.join(uneven, silence)
-        else:
-            incidents.join(silence, uneven, with_cause=True)
-    warnings = (each for each in (silence, redelivered, rejected, dropped) if each and each.warning)
-    explanation = no_workers or next(warnings, None)
-    incidents.join(explanation, behind and replace(behind, warning=False))
-    if uneven and uneven_symptoms.is_among_queues(uneven):
-        # Whatever else holds this queue up also leaves it with more than its siblings.
-        incidents.join(explanation or (behind if evidence.vanished else None), uneven, with_cause=True)
-        incidents.join(uneven, behind)
-    elif not evidence.now.ready:
-        incidents.join(silence, behind)
-        if any(reading.held_by(name) <= 1 for reading in evidence.window for name in reading.workers):
-            incidents.join(uneven, behind)
-    findings = [*incidents.findings, worker_symptoms.republishing(evidence)]
-    findings += [worker_symptoms.prefetched_priorities(evidence), flow_symptoms.stopped_arriving(evidence)]
-    return findings if any(findings) else [worker_symptoms.long_held(evidence)]
-
-
-def _is_long_task(silence: QueueFinding, evidence: QueueEvidence) -> bool:
-    """Return True if the silent workers kept up until a short while ago, and their messages have piled up since."""
-    before = evidence.since(silence.size + MAX_LAG)
-    kept_up = {
-        name
-        for reading in before
-        for name, worker in reading.workers.items()
-        if worker.has_acknowledged and reading.held_by(name) <= 1
-    }
-    return not silence.warning and silence.size < SUSTAINED and kept_up.issuperset(silence.workers)
-
-
-def in_hindsight(finding: QueueFinding, readings: Sequence[QueueReading]) -> QueueFinding:
-    """Return a finding that has ended without the causes that the readings since then contradict."""
-    if finding.last_seen is None or causes.SKIPPED_ACK not in finding.causes:
-        return finding
-    later = [reading for reading in readings if reading.time >= finding.last_seen]
-    workers = throughout(later)
-    names = finding.workers or later[0].workers
-    if not names or not all(has_drained(workers.get(name, ())) for name in names):
-        return finding
-    # The workers have acknowledged what they held. A task that outlasted a warning was still too long.
-    contradicted = [causes.SKIPPED_ACK] if finding.warning else [causes.SKIPPED_ACK, causes.HANGS]
-    return replace(finding, causes=tuple(cause for cause in finding.causes if cause not in contradicted))
-
-
-def _is_circulating(evidence: QueueEvidence) -> bool:
-    """Return True if workers have lately been getting messages without holding more, so they're letting some go."""
-    recent = evidence.since(max(MAX_LAG, evidence.pauses[-1] / 2))
-    earlier = queue_counts(recent[0])
-    now = queue_counts(recent[-1])
-    return now.delivered - earlier.delivered > 2 * max(0, now.unacknowledged - earlier.unacknowledged)
 
 
 def verdict_without_findings(readings: Sequence[QueueReading]) -> QueueVerdict:
@@ -177,6 +78,11 @@ def verdict_without_findings(readings: Sequence[QueueReading]) -> QueueVerdict:
         return QueueVerdict(
             "unchecked", "This is a stream. Its consumers don't share the work, so it isn't checked."
         )
+    if evidence.has_uncounted_consumers:
+        sentence = f"The balance can't be checked. {NOT_COUNTED}, and this queue has had such a consumer."
+        if any(evidence.backlogs):
+            sentence += f" In {evidence.span}, {backlog_change(evidence.readings)}."
+        return QueueVerdict("unchecked", sentence)
     if balance is None:
         return QueueVerdict("unchecked", "The queue hasn't reported its messages yet.")
     if balance.seconds < MIN_WATCH:

@@ -93,7 +93,7 @@ class QueueFinding:
         size: How serious it is, for comparison with other findings of the same problem.
         last_seen: None while it still applies. After that, when it last did, in seconds since the watch began.
         is_over: True if it needs no more attention, because it has ended and has done no harm that the API shows.
-        covers: The other problems that are part of the same incident, and so aren't reported separately.
+        covers: Other problems that would be part of the same incident, and so aren't reported separately.
     """
 
     problem: Problem
@@ -128,35 +128,6 @@ class QueueFinding:
 def importance(finding: QueueFinding) -> tuple[bool, bool, bool, int]:
     """Return a sort key that puts the finding that needs the most attention first."""
     return finding.is_over, not finding.warning, finding.last_seen is not None, RANKS[finding.problem]
-
-
-class Incidents:
-    """Findings that apply at the same time, of which some may turn out to be symptoms of others."""
-
-    def __init__(self, *findings: QueueFinding | None) -> None:
-        self._findings = {finding.problem: finding for finding in findings if finding}
-
-    @property
-    def findings(self) -> list[QueueFinding]:
-        """One finding for each incident."""
-        return list(self._findings.values())
-
-    def join(
-        self, root: QueueFinding | None, symptom: QueueFinding | None, *, with_cause: bool = False
-    ) -> None:
-        """Report the symptom as part of the root's evidence, and its likeliest cause as the root's last if asked to."""
-        if root is None or symptom is None or not {root.problem, symptom.problem} <= self._findings.keys():
-            return
-        root = self._findings[root.problem]
-        covered = self._findings.pop(symptom.problem).covers
-        possible = (*root.causes[: MAX_CAUSES - 1], symptom.causes[0]) if with_cause else root.causes
-        self._findings[root.problem] = replace(
-            root,
-            evidence=f"{root.evidence} {symptom.title}.",
-            causes=tuple(dict.fromkeys(possible)),
-            warning=root.warning or symptom.warning,
-            covers=(*root.covers, symptom.problem, *covered),
-        )
 
 
 class FindingLog:

@@ -11,8 +11,10 @@ from labkit.loads.loads import Depth, Loads, QueueSample, Sample
 from labkit.loads.uneven import UnevenLoad
 from labkit.management import Queue
 from labkit.watch.balance import MessageBalance, balance, closing, deliveries, finished, opening
-from labkit.watch.diagnosis import QueueVerdict, diagnose, in_hindsight, verdict_without_findings
+from labkit.watch.diagnosis import QueueVerdict, diagnose, verdict_without_findings
+from labkit.watch.evidence import QueueEvidence
 from labkit.watch.findings import FindingLog, QueueFinding
+from labkit.watch.incidents import in_hindsight
 from labkit.watch.readings import QueueReading, ReadingHistory, one_line
 from labkit.watch.reports import QueueReport
 from labkit.watch.setting_symptoms import deleted
@@ -96,7 +98,11 @@ class QueueWatch:
     def _decide(self) -> QueueVerdict:
         # Unroutable messages only say something about a queue that gets none, and a leak is about no queue.
         queue = self._closing[-1].queue if self._closing else None
-        is_starved = queue is not None and not queue.private and not (self.balance and self.balance.published)
+        is_starved = (
+            queue is not None
+            and not queue.private
+            and not (self.balance.published if self.balance else queue.published)
+        )
         for finding in self.findings:
             is_relevant = finding.problem != "leak" and (finding.problem != "unroutable" or is_starved)
             if is_relevant and not finding.is_over:
@@ -191,6 +197,8 @@ class QueueWatch:
         """Keep the first and the latest readings with numbers. The counters continue across a gap, so these do too."""
         self._opening = opening([*self._opening, reading])
         self._closing = closing([*self._closing, reading])
+        if QueueEvidence(self.readings).has_uncounted_consumers:
+            self._opening = []
 
     def _start_over(self, seconds: float) -> None:
         self._history.interrupt(seconds)

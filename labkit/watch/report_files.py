@@ -139,5 +139,5 @@ def _balance_fields(balance: MessageBalance) -> dict[str, object]:
 
 def _finding_fields(finding: QueueFinding) -> dict[str, object]:
     fields = asdict(finding) | {"lesson": finding.lesson}
-    del fields["size"]
+    del fields["size"], fields["covers"]
     return fields

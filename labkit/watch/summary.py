@@ -23,7 +23,7 @@ from typing import NamedTuple, get_args
 from labkit.base.words import called, natural, plural, some
 from labkit.loads.load import Load
 from labkit.watch.balance import MessageBalance
-from labkit.watch.diagnosis import Health
+from labkit.watch.diagnosis import NOT_COUNTED, Health
 from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import SHARED_PROBLEMS, QueueFinding, importance
 from labkit.watch.queue_watch import DELETED, QueueWatch
@@ -237,9 +237,16 @@ def queue_blocks(
 
 
 def notes(sampler: QueueSampler) -> list[str]:
-    """Return what the user's permissions keep the watch from checking."""
+    """Return what the user's permissions or the consumers' protocols keep the watch from checking."""
     user = sampler.api.username
     sentences = []
+    uncounted = [
+        repr(label(watch, sampler))
+        for watch in sampler.watches.values()
+        if watch.readings and QueueEvidence(watch.readings).has_uncounted_consumers
+    ]
+    if uncounted and not (sampler.reader.is_single and sampler.watch.verdict.health == "unchecked"):
+        sentences.append(f"The balance can't be checked for {some(uncounted, MAX_LISTED)}. {NOT_COUNTED}.")
     if not sampler.reader.access.is_monitor:
         sentences.append(f"User {user} needs the 'monitoring' tag to see alarms and other users' channels.")
     if hidden := sampler.reader.hidden:
@@ -303,6 +310,9 @@ def _queue_row(watch: QueueWatch, sampler: QueueSampler) -> list[str]:
     workers = f"{len(watch.readings[-1].workers):,}" if watch.readings else "?"
     counts = [balance.ready, balance.held, balance.published, balance.finished] if balance else []
     cells = [f"{count:,}" for count in counts] or ["?"] * 4
+    queue = watch.readings[-1].queue if watch.readings else None
+    if not balance and queue and queue.reported:
+        cells[:2] = f"{queue.ready:,}", f"{queue.unacknowledged:,}"
     return [label(watch, sampler), MARKERS.get(health, "") + STATES[health], workers, *cells]
 
 

@@ -206,6 +206,8 @@ def consumer_leak(evidence: QueueEvidence) -> QueueFinding | None:
     counts = [reading.consumers for reading in evidence.readings]
     if evidence.seconds < TREND or counts[-1] - counts[0] < MIN_LONG_HELD or not climbs(counts):
         return None
+    if evidence.has_uncounted_consumers:
+        return None  # the API keeps listing AMQP 1.0 consumers after they have left
     has_same_workers = 0 < len(evidence.now.workers) <= len(evidence.settled[0].workers)
     is_working = not has_same_workers and all(
         each.has_acknowledged or each.load.late for each in evidence.active

@@ -57,7 +57,7 @@ SYSTEMS = {
 
 
 @pytest.fixture(scope="module")
-def watches(tmp_path_factory):
+def watches(rabbitmq, tmp_path_factory):
     def start_workers():
         expected = len(api.consumers()) + len(SYSTEMS)
         for queue, (source, _) in SYSTEMS.items():
