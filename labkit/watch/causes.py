@@ -53,7 +53,8 @@ SKIPPED_ACK = Cause(
 HANGS = Cause(
     "A task is taking very long, or hangs on a lock or on a call without a timeout.",
     "Take a stack dump of the worker. If you know how long a task may take, pass --longest-task.",
-    "If it hangs, add a timeout and restart the worker, which requeues what it holds. A long task needs no fix.",
+    "If it hangs, add a timeout and restart the worker, which requeues what it holds. A long task only needs a"
+    " lower prefetch count if messages wait behind it.",
 )
 IN_PROGRESS = Cause(
     "The worker is processing all of them at once.",
@@ -351,9 +352,10 @@ def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> C
 
 def no_workers(evidence: QueueEvidence, *, is_parking: bool, may_delay: bool, has_let_any_go: bool) -> Causes:
     """Return why nothing may be consuming from a queue."""
-    if evidence.lapsed:
-        return _vanished(evidence)
     left_messages = evidence.counts[-1].delivered > evidence.finished[-1]
+    if evidence.lapsed:
+        is_planned = not left_messages and not evidence.readings[0].consumers
+        return best(is_planned and ON_DEMAND, *_vanished(evidence), ON_DEMAND)
     timeout = evidence.consumer_timeout
     return best(
         may_delay and not has_let_any_go and evidence.limit("message-ttl") is None and BLOCKED_EXPIRY,

@@ -145,7 +145,8 @@ class QueueEvidence:
     def vanished(self) -> int:
         """How many consumers have left without being replaced, if they're more than a small part of them all."""
         # The most consumers at any time would include both the old and the new ones of a deployment.
-        most = max(reading.consumers for reading in opening(self.readings) or self.readings[:1])
+        attended = [reading for reading in self.readings if reading.consumers]
+        most = max((reading.consumers for reading in opening(attended) or attended[:1]), default=0)
         missing = most - self.now.consumers
         return missing if missing >= most / 5 else 0
 

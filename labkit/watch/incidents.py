@@ -105,9 +105,16 @@ def _is_long_task(silence: QueueFinding, evidence: QueueEvidence) -> bool:
 
 def in_hindsight(finding: QueueFinding, readings: Sequence[QueueReading]) -> QueueFinding:
     """Return a finding that has ended without the causes that the readings since then contradict."""
-    if finding.last_seen is None or causes.SKIPPED_ACK not in finding.causes:
+    if finding.last_seen is None:
         return finding
     later = [reading for reading in readings if reading.time >= finding.last_seen]
+    if (
+        finding.problem == "stopped-arriving"
+        and len({each.queue.published for each in later if each.queue}) > 1
+    ):
+        return replace(finding, causes=())
+    if causes.SKIPPED_ACK not in finding.causes:
+        return finding
     workers = throughout(later)
     names = finding.workers or later[0].workers
     if not names or not all(has_drained(workers.get(name, ())) for name in names):

@@ -189,7 +189,7 @@ def auto_ack(evidence: QueueEvidence) -> QueueFinding | None:
         (title or "Messages are being taken with automatic acknowledgement")
         + (", unlike the other workers" if is_mixed and not keeps_leaving else ""),
         f"RabbitMQ deleted {plural(automatic, 'message')} on delivery in {evidence.span}. The API can't show whether"
-        " that work gets done, and a crash loses whatever a worker hasn't finished.",
+        " that work gets done or is shared evenly, and a crash loses whatever a worker hasn't finished.",
         causes.best(keeps_leaving and needless_ack, is_mixed and stray, unsafe),
         tuple(names),
         is_mixed,

@@ -13,7 +13,7 @@ from labkit.loads.loads import Depth, Loads, QueueSample, Sample
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import UnevenLoad, is_numbered, uneven_load
 from labkit.watch import causes
-from labkit.watch.evidence import QueueEvidence, whole_seconds
+from labkit.watch.evidence import MIN_BATCH_SIZE, QueueEvidence
 from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.readings import MAX_LAG, QueueReading, one_line
 from labkit.watch.windows import SUSTAINED, climbs, has_drained, has_fixed_pace, last_window, throughout
@@ -76,8 +76,7 @@ def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | Non
     return QueueFinding(
         "hoarding",
         f"In {load.clause('messages')}",
-        f"Those samples cover {whole_seconds(load.seconds)} of {evidence.span}, and show a load of up to"
-        f" {peaks}.{facts}",
+        f"The samples cover {evidence.span}, and the uneven ones show a load of up to {peaks}.{facts}",
         possible,
         names,
         is_certain,
@@ -117,17 +116,17 @@ def _among_workers(names: Sequence[str], load: UnevenLoad, evidence: QueueEviden
     idle = [worker for name, worker in evidence.workers.items() if name in load.samples[-1].idle]
     is_certain = any(_keeps_waiting(name, load, evidence) for name in names[:MAX_NAMED])
     if idle and all(worker.standby for worker in idle):
-        facts += " The other worker has a lower consumer priority, so it only gets what doesn't fit."
+        facts += " Workers with a lower consumer priority only get what doesn't fit in its prefetch window."
         is_certain = False
     elif "Celery" in evidence.clients and any(worker.has_acknowledged for worker in idle):
         facts += (
             " By default, Celery acknowledges a task as it starts, so a worker that holds none may be busy."
         )
         is_certain = False
-    fix = "Set the prefetch count to what a worker can process at once, which is 1 unless it has a pool."
+    fix = "Set the prefetch count to 1, or to the size of a worker's pool or batch if it has one."
     prefetch = Cause(
         "The prefetch count is too high or unlimited, so messages wait at a busy worker, out of the others' reach.",
-        "Its log shows fewer tasks in progress than it holds.",
+        "The busy worker's log shows tasks that start long after they were published.",
         causes.with_setting(fix, causes.PREFETCH, evidence),
     )
     held = [row.load.unacknowledged for row in rows]
@@ -138,7 +137,11 @@ def _among_workers(names: Sequence[str], load: UnevenLoad, evidence: QueueEviden
     is_pool = is_level and has_room and not is_certain
     delayed = causes.holds_delayed(evidence) and causes.delayed(evidence)
     acknowledges = has_drained(rows) or climbs(held[::-1])
+    # Acknowledgements that only grow by multiples of the highest load or more come in whole batches.
+    totals = {row.load.acknowledged - rows[0].load.acknowledged for row in rows}
+    is_batched = len(totals) > 2 and math.gcd(*totals) >= max(MIN_BATCH_SIZE, *held) and has_drained(rows)
     possible = causes.best(
+        is_batched and not is_certain and causes.OPEN_BATCH,
         is_pool and (delayed or causes.IN_PROGRESS),
         causes.late_limit(evidence) or prefetch,
         delayed,

@@ -387,6 +387,7 @@ def test_a_queue_whose_publisher_has_stopped_is_not_healthy():
     assert watched(*reports[:15]).verdict.health == "healthy"
     assert [finding.problem for finding in watched(*reports).findings] == ["stopped-arriving"]
     assert watched(*reports).verdict.health == "unsure"
+    assert watched(*reports, working(11, 0)).findings == []
 
 
 def test_a_channel_leak_is_reported_without_blaming_the_queue():

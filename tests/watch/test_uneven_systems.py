@@ -98,6 +98,7 @@ def test_causes_that_the_watch_contradicts_are_left_out():
     assert closed.covers == ("redelivery-loop",)
     assert causes.PLANNED_EXIT not in closed.causes
     assert only_finding("healthy_slow_pool").causes[0] == causes.IN_PROGRESS
+    assert only_finding("healthy_batches_and_single").causes[0] == causes.OPEN_BATCH
 
 
 def test_every_hung_worker_gets_its_real_silence():
@@ -146,3 +147,14 @@ def test_a_pool_that_starts_every_message_at_once_never_gets_a_warning():
         assert system.run(60) == set(), seed
         uneven += system.watch.uneven_load.is_lasting
     assert uneven > 20
+
+
+@pytest.mark.parametrize(("longest_task", "remaining"), [(None, []), (5, [(causes.HANGS,)])])
+def test_a_worker_that_finishes_its_long_task_does_acknowledge(longest_task, remaining):
+    def arrivals(now):
+        return [Message(0.1 if now else 40)] * (round(now / TICK) % 10 == 0)
+
+    system = SimulatedSystem([Worker("Ada"), Worker("Ben")], arrivals, Random(1), longest_task)
+    system.run(80)
+    assert any(causes.SKIPPED_ACK in finding.causes for _, finding in system.seen)
+    assert [finding.causes for finding in system.watch.findings] == remaining
