@@ -1,11 +1,4 @@
-"""Decide what a queue's readings show. This is a pure function of the readings, so it needs no broker or clock.
-
-A queue is healthy only if its balance closes, messages are being acknowledged and no finding is open, which takes at
-least ``MIN_WATCH`` seconds. A job that runs less often than every five minutes can look like a missing worker.
-
-The API doesn't report ``collect_statistics_interval``. If it's longer than five seconds, add it to ``longest_task``,
-and don't rely on the balance's margin or on comparisons of workers.
-"""
+"""Decide what a queue's readings show. This is a pure function of the readings, so it needs no broker or clock."""
 
 from __future__ import annotations
 

@@ -1,18 +1,4 @@
-"""The symptoms that a queue's own numbers show: messages that come back, or aren't being worked off.
-
-A finding is a warning in these cases:
-
-- Workers requeue 60% of the deliveries and the queue never empties, or they keep leaving with messages and fall
-  behind.
-- Messages have had no worker for 70 seconds, for 45 since a worker left them behind, or for 24 if the queue has never
-  delivered any. Delay queues, queues for a single reply, queues that only keep the latest messages and dead-letter
-  queues are exempt. A dead-letter queue is recognized by its name, or by receiving no publishes.
-- Nothing is acknowledged while at least 10 ready messages pile up for 20 seconds (45 if the workers hold more than have
-  piled up), while a worker collects messages for 70, or for 10 seconds more than ``--longest-task``.
-- The backlog has grown steadily for 45 seconds, by more than chance would explain.
-
-A backlog that is merely long, and publishes that stop, are never warnings.
-"""
+"""The symptoms that a queue's own numbers show: messages that come back, or aren't being worked off."""
 
 from __future__ import annotations
 

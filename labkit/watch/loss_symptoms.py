@@ -1,16 +1,4 @@
-"""The symptoms of messages that leave a queue without an acknowledgement, and their causes.
-
-A warning takes at least ``MIN_LOST`` messages, and more than the API's lag explains. In addition:
-
-- Undelivered messages that a dead-letter queue keeps must be 10% of those published. Delay queues, temporary queues
-  and queues that only keep the latest messages are exempt. Any share counts if there are signs of a purge or of
-  ``reject-publish``, because neither dead-letters.
-- Unacknowledged deliveries must be 10% of all deliveries, or 30% if a dead-letter queue keeps them, or 60% if they
-  come back from it. Any share counts if the dead-letter exchange routes nowhere, or a delivery limit discards them.
-
-A delay queue has a dead-letter exchange and has never had a worker. It also has a TTL of up to an hour, a name such as
-``retry`` or ``delay``, or messages that leave although there is no length limit.
-"""
+"""The symptoms of messages that leave a queue without an acknowledgement, and their causes."""
 
 from __future__ import annotations
 

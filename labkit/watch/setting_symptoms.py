@@ -1,9 +1,4 @@
-"""The symptoms in the state of the broker, and in the settings of a queue and its consumers.
-
-An alarm, a blocked worker and a queue that is down are always warnings. So is a deleted queue that had
-``MIN_DELETED`` waiting messages, and automatic acknowledgement next to workers that acknowledge manually. Leaked
-connections, channels or queues, unroutable messages and a queue that isn't durable never are.
-"""
+"""The symptoms in the state of the broker, and in the settings of a queue and its consumers."""
 
 from __future__ import annotations
 

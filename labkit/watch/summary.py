@@ -1,17 +1,4 @@
-"""Describe a watch in words and tables, the answer first. ``rendering`` turns these into text or HTML.
-
-The worker table has these columns:
-
-- Worker: the connection's name, or else the Celery worker's name, a consumer tag that the client chose, or its
-  library and address. ``(standby)`` means that a single active consumer or a higher priority takes precedence. ``*``
-  means that one channel consumes from several queues, which RabbitMQ counts together.
-- Unacked: the messages that it's holding, ``auto`` for automatic acknowledgement, ``?`` if the API has no number yet,
-  or ``gone`` after a disconnect. The chart also uses fresher counters, so it can differ by a few seconds' work.
-- Prefetch: its limit, or ``none``. RabbitMQ 4.0.3 to 4.2 doesn't report a limit for a whole channel, so signs of such
-  a limit show as ``unknown``.
-- Delivered, Acked, Redelivered: its totals since the watch began.
-- Load: in a terminal, its load over time, which ``sparklines`` adds.
-"""
+"""Describe a watch in words and tables, the answer first. ``rendering`` turns these into text or HTML."""
 
 from __future__ import annotations
 

@@ -2,13 +2,6 @@
 
 Two workers' numbers in the same response can be ten seconds apart. Anything that compares workers, or workers with
 their queue, must therefore be true in every reading of a longer period.
-
-Among other cases, a finding is a warning if:
-
-- At least 10 held messages have belonged to no worker for 45 seconds, and a channel without a consumer holds some.
-- The number of consumers has grown by at least 10 on the same connections, over at least 45 seconds.
-
-Workers that feed their own queue, and prefetched messages of a priority queue, are never warnings.
 """
 
 from __future__ import annotations
