@@ -21,6 +21,7 @@ from dataclasses import dataclass, replace
 
 from labkit.management import Queue
 from labkit.watch.readings import MAX_LAG, QueueReading
+from labkit.watch.reports import joint_prefetch
 
 MIN_LIKELY = 3  # messages; a smaller remainder can persist by chance
 LIKELY_SHARE = 0.2  # of the margin, for the same reason
@@ -166,7 +167,7 @@ def balance(head: Sequence[QueueReading], readings: Sequence[QueueReading]) -> M
     unlisted = last.delivered - first.delivered - (now.counted.delivered - head[0].counted.delivered)
     if unlisted > flow:
         edges = replace(edges, uncounted=flow * math.ceil((now.time - head[0].time) / CLEANUP_INTERVAL))
-    limits = [_most_held(reading) for reading in (*head, *tail)]
+    limits = [joint_prefetch(reading.subscriptions) for reading in (*head, *tail)]
     held_flow = min(flow, max(limits)) if all(limits) else flow
     return MessageBalance(
         now.time - head[0].time,
@@ -229,9 +230,3 @@ def _step(queues: Sequence[Queue], count: Count) -> int:
     return max(
         (abs(count(later) - count(earlier)) for earlier, later in itertools.pairwise(queues)), default=0
     )
-
-
-def _most_held(reading: QueueReading) -> int:
-    """Return the most messages that the consumers may hold together, or 0 if there is no such limit."""
-    limits = [consumer.prefetch for consumer in reading.subscriptions]
-    return sum(limits) if all(limits) else 0

@@ -250,7 +250,7 @@ def too_slow(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
     """Return why messages may be waiting in the queue, although the workers acknowledge some."""
     active = evidence.active
     held = sum(worker.load.unacknowledged for worker in active)
-    turnover = held * evidence.seconds / max(1, evidence.finished[-1] - evidence.finished[0])
+    turnover = held * evidence.seconds / max(1, evidence.work_done)
     is_celery = "Celery" in evidence.clients
     capacity = Cause(
         "There are too few workers for this load, or the tasks have become slower.",
@@ -316,20 +316,15 @@ def requeueing(evidence: QueueEvidence, *, may_never_succeed: bool) -> Causes:
         "The log shows the same error for different messages.",
         "Fix that service or worker, and pause before requeueing. Don't discard the messages.",
     )
-    has_finished_any = evidence.finished[-1] > evidence.finished[0]
     if may_never_succeed:
-        return best(poison, outage, has_finished_any and SOME_RETRIES)
+        return best(poison, outage, evidence.work_done > 0 and SOME_RETRIES)
     return best(SOME_RETRIES, poison, outage)
 
 
 def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> Causes:
     """Return why workers may leave with messages that they haven't acknowledged."""
-    timeout = evidence.consumer_timeout
     missed_heartbeats = _missed_heartbeats(evidence)
-    may_miss_heartbeats = not evidence.workers or any(
-        worker.heartbeat for worker in evidence.workers.values()
-    )
-    timed_out = timeout is not None and timeout <= SHORT_TIMEOUT and _timed_out(evidence, timeout)
+    may_miss_heartbeats = not evidence.workers or bool(_heartbeat(evidence))
     crash = CRASH
     if evidence.delivery_limit is not None:
         fix = "Fix the crash, and lower the prefetch count so that fewer good messages are returned along with it."
@@ -338,7 +333,7 @@ def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> C
         return _vanished(evidence)
     is_planned = is_keeping_up and finished > 0
     return best(
-        timed_out,
+        has_short_timeout(evidence) and _timed_out(evidence),
         _outlasts_heartbeats(evidence) and missed_heartbeats,
         is_planned and PLANNED_EXIT,
         bool(finished) and not is_planned and CHANNEL_ERROR,
@@ -346,7 +341,7 @@ def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> C
         CHANNEL_ERROR,
         may_miss_heartbeats and missed_heartbeats,
         bool(finished) and PLANNED_EXIT,
-        timeout is not None and _timed_out(evidence, timeout),
+        _timed_out(evidence),
     )
 
 
@@ -356,14 +351,13 @@ def no_workers(evidence: QueueEvidence, *, is_parking: bool, may_delay: bool, ha
     if evidence.lapsed:
         is_planned = not left_messages and not evidence.readings[0].consumers
         return best(is_planned and ON_DEMAND, *_vanished(evidence), ON_DEMAND)
-    timeout = evidence.consumer_timeout
     return best(
         may_delay and not has_let_any_go and evidence.limit("message-ttl") is None and BLOCKED_EXPIRY,
         may_delay and DELAY,
         may_delay and evidence.limit("message-ttl") is None and BLOCKED_EXPIRY,
         is_parking and PARKING,
         evidence.keeps_only_the_latest and RING_BUFFER,
-        left_messages and timeout is not None and timeout <= SHORT_TIMEOUT and _timed_out(evidence, timeout),
+        left_messages and has_short_timeout(evidence) and _timed_out(evidence),
         len(evidence.pauses) > 1 and not evidence.readings[0].consumers and ON_DEMAND,
         left_messages and _outlasts_heartbeats(evidence) and _missed_heartbeats(evidence),
         left_messages and has_short_timeout(evidence) and NOT_RESUBSCRIBED,
@@ -390,10 +384,9 @@ def late_limit(evidence: QueueEvidence) -> Cause | None:
 def _vanished(evidence: QueueEvidence) -> Causes:
     """Return why there may be fewer workers than at the start of the watch, if there are."""
     if evidence.lapsed:
-        timeout = evidence.consumer_timeout
         still_open = f"{plural(evidence.lapsed, 'worker')} lost a channel but stayed connected."
         return best(
-            timeout is not None and timeout <= SHORT_TIMEOUT and _timed_out(evidence, timeout),
+            has_short_timeout(evidence) and _timed_out(evidence),
             replace(CHANNEL_ERROR, summary=f"{still_open} {CHANNEL_ERROR.summary}"),
             NOT_RESUBSCRIBED,
         )
@@ -457,7 +450,10 @@ def _missed_heartbeats(evidence: QueueEvidence) -> Cause:
     )
 
 
-def _timed_out(evidence: QueueEvidence, timeout: float) -> Cause:
+def _timed_out(evidence: QueueEvidence) -> Cause | None:
+    timeout = evidence.consumer_timeout
+    if timeout is None:
+        return None
     effect = "cancels the consumer" if evidence.now.broker.version >= (4, 3) else "closes its channel"
     return Cause(
         f"A worker holds a message for longer than the consumer timeout of {whole_seconds(timeout)}, so RabbitMQ"

@@ -128,10 +128,8 @@ def needs_more_time(readings: Sequence[QueueReading]) -> bool:
     if not now.consumers:
         return bool(now.ready) and now.time - first.time < MAX_LAG
     # The counters show deliveries sooner than the numbers of held messages do.
-    is_unreported = now.unlisted > 0 or any(
-        worker.load.late or (worker.load.balance and worker.load.balance.outstanding)
-        for worker in now.workers.values()
+    is_unreported = not now.has_all_workers or any(
+        worker.load.balance and worker.load.balance.outstanding for worker in now.workers.values()
     )
-    return (
-        is_unreported or backlog(now) > 0 or queue_counts(now).redelivered > queue_counts(first).redelivered
-    )
+    is_redelivering = queue_counts(now).redelivered > queue_counts(first).redelivered
+    return is_unreported or backlog(now) > 0 or is_redelivering

@@ -13,7 +13,15 @@ from labkit.loads.load import Load
 from labkit.management import Consumer
 from labkit.watch.balance import MessageBalance, balance, opening
 from labkit.watch.readings import MAX_LAG, QueueReading, WorkerReading
-from labkit.watch.windows import WINDOW, backlog, count_rises, last_window, queue_counts, span_text
+from labkit.watch.windows import (
+    WINDOW,
+    backlog,
+    count_rises,
+    counted_since,
+    last_window,
+    queue_counts,
+    span_text,
+)
 
 # The first word of the product that a client reports to the broker. Celery connects through py-amqp.
 CLIENTS = {"pika": "pika", "py-amqp": "Celery", "amqplib": "amqplib", "aiormq": "aio-pika"}
@@ -97,6 +105,21 @@ class QueueEvidence:
     def finished(self) -> list[int]:
         """The manual and automatic acknowledgements so far in each reading."""
         return [counts.acknowledged + counts.automatic for counts in self.counts]
+
+    @cached_property
+    def traffic(self) -> Load:
+        """The queue's deliveries and acknowledgements during the readings."""
+        return counted_since(self.counts[0], self.counts[-1])
+
+    @property
+    def work_done(self) -> int:
+        """The manual and automatic acknowledgements during the readings."""
+        return self.finished[-1] - self.finished[0]
+
+    @property
+    def is_backed_up(self) -> bool:
+        """True if messages were ready throughout the ``window``."""
+        return bool(self.window) and all(reading.ready for reading in self.window)
 
     @cached_property
     def pauses(self) -> list[float]:
@@ -217,9 +240,7 @@ class QueueEvidence:
         """Return True if the worker has no prefetch limit, as opposed to one that RabbitMQ doesn't report."""
         if worker.load.prefetch or worker.automatic:
             return False
-        may_have_one = client_name(worker.library) == "Celery" or (
-            bool(self.window) and all(reading.ready for reading in self.window)
-        )
+        may_have_one = client_name(worker.library) == "Celery" or self.is_backed_up
         return not (may_have_one and self.now.broker.hides_global_prefetch)
 
     @property

@@ -24,7 +24,9 @@ from labkit.watch.windows import (
     count_rises,
     has_fixed_pace,
     last_window,
+    queue_counts,
     span_text,
+    streak,
 )
 
 MIN_RETURNED = 5  # messages; fewer failed deliveries than this aren't a loop
@@ -32,9 +34,8 @@ MIN_RISES = 2  # separate reports in which a counter must rise, so that a single
 MIN_STEADY_REPORTS = 3  # in which messages were published, before their absence is worth a remark
 MIN_GROWTH = 10  # messages
 MIN_HELD_GROWTH = 5  # messages
-NOISE_DEVIATIONS = (
-    3  # standard deviations by which a backlog must outgrow the randomness of arrivals and work
-)
+# Standard deviations by which a backlog must outgrow the randomness of arrivals and work.
+NOISE_DEVIATIONS = 3
 PAUSE_FACTOR = 1.5  # times the longest pause so far, before a pause is unusual
 NEVER_CONSUMED = 24.0  # seconds without a worker for a warning, if the queue has never delivered anything
 STANDSTILL = 20.0  # seconds without an acknowledgement for a warning, if the backlog outgrows the workers
@@ -48,13 +49,11 @@ PARKING_NAME = re.compile(
 
 def redelivered(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if messages keep coming back, because workers return them or leave with them."""
-    first = evidence.counts[0]
-    last = evidence.counts[-1]
-    count = last.redelivered - first.redelivered
+    count = evidence.traffic.redelivered
     if count <= 0 or not evidence.window or (evidence.queue is None and evidence.has_turnover):
         return None
-    delivered = last.delivered - first.delivered
-    finished = evidence.finished[-1] - evidence.finished[0]
+    delivered = evidence.traffic.delivered
+    finished = evidence.work_done
     rises = count_rises([counts.redelivered for counts in evidence.counts])
     is_growing = climbs(evidence.backlogs) and evidence.backlogs[-1] - evidence.backlogs[0] >= MIN_GROWTH
     # A message that always fails never lets the queue become empty.
@@ -94,7 +93,7 @@ def redelivered(evidence: QueueEvidence) -> QueueFinding | None:
             size=count,
         )
     # Messages that were returned before the watch began are redelivered too, but then they're acknowledged or held.
-    held = max(counts.unacknowledged for counts in evidence.counts) - first.unacknowledged
+    held = max(counts.unacknowledged for counts in evidence.counts) - evidence.counts[0].unacknowledged
     returned = min(count, delivered - finished - held)
     if rises < MIN_RISES or returned < (MIN_RETURNED if finished else MIN_RISES):
         return None
@@ -117,11 +116,9 @@ def no_workers(evidence: QueueEvidence) -> QueueFinding | None:
     now = evidence.now
     queue = evidence.queue
     delivered = evidence.counts[-1].delivered
-    pairs = zip(reversed(evidence.readings), reversed(evidence.counts), strict=True)
-    unattended = list(
-        itertools.takewhile(lambda pair: not pair[0].consumers and pair[1].delivered == delivered, pairs)
-    )
-    seconds = now.time - unattended[-1][0].time if unattended else 0
+    unsubscribed = streak(evidence.readings, lambda reading: not reading.consumers)
+    unattended = streak(unsubscribed, lambda reading: queue_counts(reading).delivered == delivered)
+    seconds = now.time - unattended[0].time if unattended else 0
     if seconds < MAX_LAG or (queue and (not now.ready or (queue.fetched and queue.unacknowledged))):
         return None
     if queue is None:
@@ -131,8 +128,10 @@ def no_workers(evidence: QueueEvidence) -> QueueFinding | None:
     if evidence.has_turnover and seconds <= PAUSE_FACTOR * evidence.usual_pause:
         return None
     may_delay = is_delay_queue(evidence)
+    has_shrunk = any(later < earlier for earlier, later in itertools.pairwise(evidence.backlogs))
+    has_let_any_go = has_shrunk or (evidence.balance is not None and evidence.balance.dropped.is_likely)
     has_ttl = evidence.limit("message-ttl") is not None
-    if may_delay and DELAY_NAME.search(queue.name) and (has_ttl or _has_let_any_go(evidence)):
+    if may_delay and DELAY_NAME.search(queue.name) and (has_ttl or has_let_any_go):
         return None
     gets_dead_letters = evidence.balance is not None and evidence.balance.uncounted.is_likely
     is_parking = not may_delay and (
@@ -146,9 +145,7 @@ def no_workers(evidence: QueueEvidence) -> QueueFinding | None:
             f" {plural(len(evidence.departures), 'consumer')} disconnected or unsubscribed during the watch."
         )
     if may_delay:
-        facts += (
-            f" {destination(evidence)}" if _has_let_any_go(evidence) else " No message was seen to leave."
-        )
+        facts += f" {destination(evidence)}" if has_let_any_go else " No message was seen to leave."
     elif gets_dead_letters and not delivered:
         facts += " Messages arrive without being published, as dead letters do."
     # A job that runs every minute is absent for almost that long, but it leaves with the queue empty.
@@ -165,7 +162,7 @@ def no_workers(evidence: QueueEvidence) -> QueueFinding | None:
         causes.best(
             is_unread and not is_parking and not may_delay and causes.UNREAD_RESULT,
             *causes.no_workers(
-                evidence, is_parking=is_parking, may_delay=may_delay, has_let_any_go=_has_let_any_go(evidence)
+                evidence, is_parking=is_parking, may_delay=may_delay, has_let_any_go=has_let_any_go
             ),
         ),
         warning=seconds >= patience
@@ -177,9 +174,7 @@ def no_workers(evidence: QueueEvidence) -> QueueFinding | None:
 def standstill(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if messages are held or waiting for subscribed workers, and none is being acknowledged."""
     quiet = evidence.since(evidence.pauses[-1])
-    busy = list(itertools.takewhile(lambda reading: reading.queue and backlog(reading), reversed(quiet)))[
-        ::-1
-    ]
+    busy = streak(quiet, lambda reading: reading.queue and backlog(reading))
     now = evidence.now
     if not busy or not now.consumers or not busy[0].consumers:
         return None
@@ -255,16 +250,15 @@ def falling_behind(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if the backlog keeps growing or is very long, although messages are being acknowledged."""
     if evidence.now.ready is None:
         return None
-    for window in (
-        evidence.readings,
-        *(last_window(evidence.readings, period) for period in (SUSTAINED, TREND)),
-    ):
+    readings = evidence.readings
+    for window in (readings, last_window(readings, SUSTAINED), last_window(readings, TREND)):
         if window and window[-1].time - window[0].time >= TREND and (finding := _growing(evidence, window)):
             return finding
     return _long_backlog(evidence)
 
 
 def _growing(evidence: QueueEvidence, window: Sequence[QueueReading]) -> QueueFinding | None:
+    seconds = window[-1].time - window[0].time
     backlogs = evidence.backlogs[-len(window) :]
     growth = backlogs[-1] - backlogs[0]
     finished = evidence.finished[-len(window) :]
@@ -278,17 +272,12 @@ def _growing(evidence: QueueEvidence, window: Sequence[QueueReading]) -> QueueFi
     if min(backlogs[len(window) * 2 // 3 :]) <= max(evidence.backlogs[: -len(window)], default=0):
         return None
     published = _published(window[-1]) - _published(window[0])
+    gets_dead_letters = evidence.balance is not None and evidence.balance.uncounted.is_likely
     # The counters are fresher than the backlog, and may show that it has just been worked off.
-    if (
-        published
-        and published - count < growth / 3
-        and not (evidence.balance and evidence.balance.uncounted.is_likely)
-    ):
+    if published and published - count < growth / 3 and not gets_dead_letters:
         return None
     arrived = published if published > count else count + growth
-    is_sustained = window[-1].time - window[0].time >= SUSTAINED and backlogs[-1] > backlog(
-        evidence.window[0]
-    )
+    is_sustained = seconds >= SUSTAINED and backlogs[-1] > backlog(evidence.window[0])
     is_serious = is_sustained and growth >= max(MIN_GROWTH, NOISE_DEVIATIONS * math.sqrt(2 * count + growth))
     facts = f"RabbitMQ reported {plural(published, 'publish', 'publishes')} and {acks_text(count)}."
     if is_held:
@@ -297,7 +286,7 @@ def _growing(evidence: QueueEvidence, window: Sequence[QueueReading]) -> QueueFi
         facts += ", and RabbitMQ reports no prefetch limit." if is_unlimited else "."
         # Workers that start long tasks at once hold more and more for a while, too.
         busiest = sorted(evidence.now.workers, key=evidence.now.held_by)[-1:]
-        is_ramp = window[-1].time - window[0].time < (evidence.longest_task or LONG_WAIT) + MAX_LAG
+        is_ramp = seconds < (evidence.longest_task or LONG_WAIT) + MAX_LAG
         is_serious &= is_unlimited and not causes.holds_delayed(evidence) and climbs(finished)
         is_serious &= not is_ramp or any(has_fixed_pace(window, name) for name in busiest)
         possible = causes.piling_up(evidence, arrived=arrived, finished=count)
@@ -311,18 +300,15 @@ def _growing(evidence: QueueEvidence, window: Sequence[QueueReading]) -> QueueFi
 
 
 def _long_backlog(evidence: QueueEvidence) -> QueueFinding | None:
-    finished = evidence.finished[-1] - evidence.finished[0]
-    if (
-        evidence.seconds < TREND
-        or not finished
-        or min(each.ready or 0 for each in evidence.settled) < MIN_GROWTH
-    ):
+    finished = evidence.work_done
+    least_ready = min(reading.ready or 0 for reading in evidence.settled)
+    if evidence.seconds < TREND or not finished or least_ready < MIN_GROWTH:
         return None
     first = evidence.backlogs[0] or backlog(evidence.settled[0])
     last = evidence.backlogs[-1]
     wait = last * evidence.seconds / finished
-    is_shrinking = first - last >= finished / 4
-    if wait < (LONG_WAIT if is_shrinking and not evidence.batch_size else STEADY_WAIT):
+    is_draining = first - last >= finished / 4 and not evidence.batch_size
+    if wait < (LONG_WAIT if is_draining else STEADY_WAIT):
         return None
     remaining = duration(round(last * evidence.seconds / max(1, first - last)))
     draining = Cause(
@@ -336,7 +322,7 @@ def _long_backlog(evidence: QueueEvidence) -> QueueFinding | None:
         f"In {evidence.span}, RabbitMQ reported {acks_text(finished)}, and {backlog_change(evidence.readings)}."
         + (" Every worker's prefetch window is full." if evidence.windows_are_full else ""),
         causes.best(
-            is_shrinking and not evidence.batch_size and draining,
+            is_draining and draining,
             *causes.too_slow(evidence, arrived=finished + last - first, finished=finished),
         ),
         warning=False,
@@ -346,12 +332,6 @@ def _long_backlog(evidence: QueueEvidence) -> QueueFinding | None:
 
 def _published(reading: QueueReading) -> int:
     return reading.queue.published if reading.queue else 0
-
-
-def _has_let_any_go(evidence: QueueEvidence) -> bool:
-    """Return True if messages have been seen to leave a delay queue."""
-    has_shrunk = any(later < earlier for earlier, later in itertools.pairwise(evidence.backlogs))
-    return has_shrunk or (evidence.balance is not None and evidence.balance.dropped.is_likely)
 
 
 def _returned_by_leaving(evidence: QueueEvidence) -> float:

@@ -108,10 +108,8 @@ def in_hindsight(finding: QueueFinding, readings: Sequence[QueueReading]) -> Que
     if finding.last_seen is None:
         return finding
     later = [reading for reading in readings if reading.time >= finding.last_seen]
-    if (
-        finding.problem == "stopped-arriving"
-        and len({each.queue.published for each in later if each.queue}) > 1
-    ):
+    publishes = {reading.queue.published for reading in later if reading.queue}
+    if finding.problem == "stopped-arriving" and len(publishes) > 1:
         return replace(finding, causes=())
     if causes.SKIPPED_ACK not in finding.causes:
         return finding

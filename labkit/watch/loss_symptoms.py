@@ -6,12 +6,13 @@ import itertools
 import re
 
 from labkit.base.words import duration, plural, some
+from labkit.loads.load import Load
 from labkit.watch.balance import Remainder
 from labkit.watch.causes import ADD_DEAD_LETTERS, KEEP_UP, RING_BUFFER, SOME_RETRIES, Causes, best
 from labkit.watch.evidence import QueueEvidence
 from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.readings import one_line
-from labkit.watch.windows import acks_text, backlog_change
+from labkit.watch.windows import acks_text, backlog_change, counted_since
 
 MIN_LOST = 5  # messages for a warning
 LOSS_SHARE = 0.1  # of the deliveries; a few rejections may be messages that really are invalid
@@ -138,10 +139,8 @@ def rejected(evidence: QueueEvidence) -> QueueFinding | None:
         f"RabbitMQ reported {plural(balance.delivered, 'delivery', 'deliveries')} and {acks_text(balance.finished)}."
     ]
     culprits = _rejecting_workers(evidence)
-    sentences += [
-        f"{name} received {delivered:,} and acknowledged {acknowledged:,}."
-        for name, delivered, acknowledged in culprits[:2]
-    ]
+    for load in culprits[:2]:
+        sentences.append(f"{load.worker} received {load.delivered:,} and acknowledged {load.acknowledged:,}.")
     has_left = balance.missing.is_likely or (count.is_certain and 2 * balance.ready < count.value)
     if comes_back:
         sentences.append(
@@ -163,7 +162,7 @@ def rejected(evidence: QueueEvidence) -> QueueFinding | None:
         f" {evidence.span}",
         " ".join(sentences),
         best(goes_nowhere, *_rejecting_causes(evidence, comes_back=comes_back, is_most=share >= 0.5)),
-        tuple(name for name, _, _ in culprits),
+        tuple(load.worker for load in culprits),
         is_serious and count.is_certain and count.value >= MIN_LOST,
         count.value,
     )
@@ -182,18 +181,15 @@ def destination(evidence: QueueEvidence) -> str:
     return f"The queue dead-letters to the {name}{onward}."
 
 
-def _rejecting_workers(evidence: QueueEvidence) -> list[tuple[str, int, int]]:
-    """Return the name, deliveries and acknowledgements of each worker that let go of messages, the worst first."""
+def _rejecting_workers(evidence: QueueEvidence) -> list[Load]:
+    """Return the deliveries and acknowledgements of each worker that let go of messages, the worst first."""
     released = []
     for name, rows in evidence.histories.items():
-        delivered = rows[-1].load.delivered - rows[0].load.delivered
-        acknowledged = rows[-1].load.acknowledged - rows[0].load.acknowledged
-        count = delivered - acknowledged - max(row.load.unacknowledged for row in rows)
+        load = counted_since(rows[0].load, rows[-1].load)
+        count = load.delivered - load.acknowledged - max(row.load.unacknowledged for row in rows)
         if count >= MIN_LOST and not rows[-1].shared and not rows[-1].automatic:
-            released.append((count, name, delivered, acknowledged))
-    return [
-        (name, delivered, acknowledged) for _, name, delivered, acknowledged in sorted(released, reverse=True)
-    ]
+            released.append((count, name, load))
+    return [load for _, _, load in sorted(released, reverse=True)]
 
 
 def _about(count: Remainder, one: str = "message", many: str = "messages") -> str:
@@ -302,7 +298,7 @@ def _rejecting_causes(evidence: QueueEvidence, *, comes_back: bool, is_most: boo
         "Fix the error that causes the requeues, and pause between attempts or raise the limit."
         + _keep_them(evidence),
     )
-    is_redelivering = evidence.counts[-1].redelivered > evidence.counts[0].redelivered
+    is_redelivering = evidence.traffic.redelivered > 0
     return best(
         _may_reach_delivery_limit(evidence) and delivery_limit,
         "Celery" in evidence.clients and UNKNOWN_TASK,
@@ -325,7 +321,4 @@ def _missing_route(evidence: QueueEvidence) -> Cause | None:
 
 def _may_reach_delivery_limit(evidence: QueueEvidence) -> bool:
     """Return True if messages are being redelivered from a queue that drops them after too many attempts."""
-    return (
-        evidence.delivery_limit is not None
-        and evidence.counts[-1].redelivered > evidence.counts[0].redelivered
-    )
+    return evidence.delivery_limit is not None and evidence.traffic.redelivered > 0

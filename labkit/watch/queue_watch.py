@@ -19,6 +19,7 @@ from labkit.watch.readings import QueueReading, ReadingHistory, one_line
 from labkit.watch.reports import QueueReport
 from labkit.watch.setting_symptoms import deleted
 from labkit.watch.uneven_symptoms import measure
+from labkit.watch.windows import counted_since
 
 # The chart shows the latest samples, up to both of these limits. The CSV file has all of them.
 MAX_SAMPLES = 3600
@@ -98,11 +99,8 @@ class QueueWatch:
     def _decide(self) -> QueueVerdict:
         # Unroutable messages only say something about a queue that gets none, and a leak is about no queue.
         queue = self._closing[-1].queue if self._closing else None
-        is_starved = (
-            queue is not None
-            and not queue.private
-            and not (self.balance.published if self.balance else queue.published)
-        )
+        whole = self.balance
+        is_starved = queue is not None and not queue.private and not (whole or queue).published
         for finding in self.findings:
             is_relevant = finding.problem != "leak" and (finding.problem != "unroutable" or is_starved)
             if is_relevant and not finding.is_over:
@@ -111,7 +109,6 @@ class QueueWatch:
             return QueueVerdict("unchecked", self.problem or "There is no sample yet.")
         verdict = verdict_without_findings(self.readings)
         # The findings only cover the last few minutes since the latest gap, but the balance covers the whole watch.
-        whole = self.balance
         if verdict.health in ("healthy", "idle") and whole and whole.missing.is_certain:
             missing = plural(whole.missing.value, "message")
             return QueueVerdict(
@@ -222,13 +219,7 @@ class QueueWatch:
         before = (self._dropped or {}).get(load.worker)
         if before is None or before.delivered > load.delivered:
             return load
-        return replace(
-            load,
-            delivered=load.delivered - before.delivered,
-            acknowledged=load.acknowledged - before.acknowledged,
-            redelivered=load.redelivered - before.redelivered,
-            automatic=load.automatic - before.automatic,
-        )
+        return counted_since(before, load)
 
 
 def clients_of(watch: QueueWatch) -> dict[str, tuple[str, bool]]:

@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from labkit.base.words import natural, plain
-from labkit.loads.load import Balance, Load, RunningTotal, total
+from labkit.loads.load import Balance, Load, RunningTotal
 from labkit.loads.ownership import UNLISTED
 from labkit.management import Consumer, Queue
-from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueReport, Sibling
+from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueReport, Sibling, joint_prefetch
 
 # By default, a channel reports every 5 s, and the management plugin collects the reports every 5 s.
 MAX_LAG = 10.0  # seconds
@@ -71,21 +71,15 @@ class WorkerReading:
 
 @dataclass(frozen=True)
 class QueueReading:
-    """A queue and its workers at one moment.
+    """A queue and its workers at one moment. The attributes that aren't listed here are those of its ``QueueReport``.
 
     Attributes:
         time: Seconds since the watch began.
-        queue: The queue's settings and counts, or None if the user isn't allowed to see them.
         consumers: The number of consumers.
         workers: The connected workers, by name.
         unlisted: The number of consumers that belong to none of the ``workers``, because the API lists no channel.
         subscriptions: The consumers themselves.
         counted: The counts of all workers since the watch began, including those that have disconnected.
-        broker: The state of the broker and the virtual host.
-        holders: Clients that hold messages of some queue without having a consumer.
-        dead_letter_targets: Where the queue's dead-letter exchange can route to, or None if that's unknown.
-        lapsed: How many workers have lost their channel during the watch, but are still connected.
-        siblings: The watched queues of its family, including itself.
     """
 
     time: float
@@ -117,6 +111,11 @@ class QueueReading:
         ]
         return (*names, *[UNLISTED] * min(self.unlisted, 2))
 
+    @property
+    def has_all_workers(self) -> bool:
+        """True if the API has numbers for every consumer."""
+        return not self.unlisted and not any(worker.load.late for worker in self.workers.values())
+
     def held_by(self, name: str) -> int:
         """Return how many of this queue's messages the worker is holding at least."""
         worker = self.workers[name]
@@ -126,7 +125,7 @@ class QueueReading:
             held = min(held, worker.load.balance.outstanding)
         if not worker.shared:
             return held
-        if self.queue is None or self.unlisted or any(other.load.late for other in self.workers.values()):
+        if self.queue is None or not self.has_all_workers:
             return 0
         # Whatever the other workers can't account for must be with this one.
         others = sum(other.load.unacknowledged for other in self.workers.values() if other is not worker)
@@ -265,9 +264,9 @@ class ReadingHistory:
         counts = _counts(channel)
         if name not in totals.channels:
             # A channel may have been open before the watch began, or missing from a listing for a moment.
-            _, baseline = self._absent.pop(name, (0.0, Load("")))
+            _, baseline = self._absent.pop(name, (0.0, NO_LOAD))
             is_same_channel = counts.delivered >= baseline.delivered
-            totals.channels[name] = RunningTotal(baseline if is_same_channel else Load(""))
+            totals.channels[name] = RunningTotal(baseline if is_same_channel else NO_LOAD)
         totals.channels[name].update(counts)
         self._counts[name] = counts
 
@@ -300,15 +299,15 @@ def _counts(channel: ConsumingChannel) -> Load:
 
 def _worker(load: Load, channels: Sequence[ConsumingChannel], top_priority: int) -> WorkerReading:
     consumers = [consumer for channel in channels for consumer in channel.consumers]
-    limits = [channel.counts.prefetch for channel in channels if channel.consumers]
+    prefetch = joint_prefetch(channel.counts for channel in channels if channel.consumers)
     return WorkerReading(
-        load=replace(load, prefetch=sum(limits) if all(limits) else 0),
+        load=replace(load, prefetch=prefetch),
         address=channels[0].address,
         library=channels[0].client.product,
         automatic=any(not consumer.acknowledges for consumer in consumers),
         standby=not any(consumer.active and consumer.priority == top_priority for consumer in consumers),
         shared=any(channel.shared for channel in channels),
-        has_acknowledged=total(map(_counts, channels)).acknowledged > 0,
+        has_acknowledged=any(channel.counts.acknowledged for channel in channels),
         blocked=channels[0].client.state == "blocked",
         subscribed=bool(consumers),
         heartbeat=channels[0].client.heartbeat,

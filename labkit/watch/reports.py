@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -124,3 +124,9 @@ class QueueReport:
     dead_letter_targets: tuple[str, ...] | None = None
     lapsed: int = 0
     siblings: Sequence[Sibling] = ()
+
+
+def joint_prefetch(subscribers: Iterable[Consumer | Channel]) -> int:
+    """Return the most messages that these consumers or channels may hold together, or 0 if there is no limit."""
+    limits = [subscriber.prefetch for subscriber in subscribers]
+    return sum(limits) if all(limits) else 0

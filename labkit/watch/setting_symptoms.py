@@ -152,7 +152,7 @@ def auto_ack(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if workers of a shared queue don't acknowledge. For replies and broadcasts, that's normal."""
     workers = evidence.now.workers
     names = [name for name, worker in workers.items() if worker.automatic]
-    automatic = evidence.counts[-1].automatic - evidence.counts[0].automatic
+    automatic = evidence.traffic.automatic
     if not (names or automatic) or (evidence.queue and evidence.queue.private):
         return None
     is_mixed = bool(names) and any(not worker.automatic for worker in workers.values())
@@ -176,13 +176,15 @@ def auto_ack(evidence: QueueEvidence) -> QueueFinding | None:
         causes.with_setting("Subscribe with manual acknowledgement.", causes.MANUAL_ACKS, evidence),
     )
     keeps_leaving = evidence.has_brief_workers or len(evidence.departures) > 1
-    title = f"{with_verb(names, 'uses', 'use')} automatic acknowledgement" if names else ""
+    title = "Messages are being taken with automatic acknowledgement"
     if keeps_leaving:
         title = "Workers with automatic acknowledgement keep disconnecting"
+    elif names:
+        contrast = ", unlike the other workers" if is_mixed else ""
+        title = f"{with_verb(names, 'uses', 'use')} automatic acknowledgement{contrast}"
     return QueueFinding(
         "auto-ack",
-        (title or "Messages are being taken with automatic acknowledgement")
-        + (", unlike the other workers" if is_mixed and not keeps_leaving else ""),
+        title,
         f"RabbitMQ deleted {plural(automatic, 'message')} on delivery in {evidence.span}. The API can't show whether"
         " that work gets done or is shared evenly, and a crash loses whatever a worker hasn't finished.",
         causes.best(keeps_leaving and needless_ack, is_mixed and stray, unsafe),
@@ -207,11 +209,7 @@ def not_durable(evidence: QueueEvidence) -> QueueFinding | None:
     )
     if queue.auto_delete:
         # Replies and broadcasts don't wait in their queue.
-        if (
-            not evidence.now.consumers
-            or not evidence.window
-            or not all(reading.ready for reading in evidence.window)
-        ):
+        if not evidence.now.consumers or not evidence.is_backed_up:
             return None
         title = "The queue will be deleted when its last consumer leaves"
         facts = f"It's an auto-delete queue, and has {plural(queue.ready, 'waiting message')}."

@@ -59,13 +59,9 @@ def introduction(sampler: QueueSampler) -> str:
     """Return what is being watched, and how old its numbers are."""
     api = sampler.api
     reader = sampler.reader
-    what = (
-        f"queue {reader.exact[0]!r}"
-        if reader.is_single
-        else "the chosen queues"
-        if reader.names
-        else "every queue"
-    )
+    what = "the chosen queues" if reader.names else "every queue"
+    if reader.is_single:
+        what = f"queue {reader.exact[0]!r}"
     where = "" if reader.vhost is None else f" in the virtual host {api.vhost!r}"
     lag = "up to 10 s" if sampler.has_slow_statistics else "1 to 2 s"
     return (

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from labkit.base.words import duration, plural
 from labkit.loads.load import Load, total
-from labkit.watch.balance import waiting
+from labkit.watch.balance import deliveries, waiting
 from labkit.watch.readings import MAX_LAG, QueueReading, WorkerReading
 
 MIN_READINGS = 3  # in a window
@@ -33,6 +34,11 @@ def last_window(readings: Sequence[QueueReading], seconds: float) -> Sequence[Qu
         if readings[-1].time - readings[start].time >= seconds:
             return readings[start:]
     return ()
+
+
+def streak(readings: Sequence[QueueReading], applies: Callable[[QueueReading], object]) -> list[QueueReading]:
+    """Return the latest readings in a row to which a condition applies, oldest first."""
+    return list(itertools.takewhile(applies, reversed(readings)))[::-1]
 
 
 def span_text(window: Sequence[QueueReading]) -> str:
@@ -103,13 +109,18 @@ def queue_counts(reading: QueueReading) -> Load:
     queue = reading.queue
     if queue is None:
         return total(worker.load for worker in reading.workers.values() if not worker.shared)
-    return Load(
-        "",
-        queue.delivered + queue.fetched,
-        queue.acknowledged,
-        queue.redelivered,
-        queue.unacknowledged,
-        queue.automatic,
+    delivered = deliveries(queue)
+    return Load("", delivered, queue.acknowledged, queue.redelivered, queue.unacknowledged, queue.automatic)
+
+
+def counted_since(earlier: Load, later: Load) -> Load:
+    """Return the later load, with only the deliveries and acknowledgements that came after the earlier one."""
+    return replace(
+        later,
+        delivered=later.delivered - earlier.delivered,
+        acknowledged=later.acknowledged - earlier.acknowledged,
+        redelivered=later.redelivered - earlier.redelivered,
+        automatic=later.automatic - earlier.automatic,
     )
 
 

@@ -25,6 +25,7 @@ from labkit.watch.windows import (
     count_rises,
     queue_counts,
     span_text,
+    streak,
     throughout,
 )
 
@@ -77,8 +78,9 @@ def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
     is_waiting = evidence.now.ready or any(each.load.unacknowledged > 1 for each in evidence.active)
     least = WINDOW if is_waiting else 2 * WINDOW
     patience = max(least, PAUSE_FACTOR * usual) if longest is None else longest + MAX_LAG
+    workers = throughout(window)
     silent: dict[str, float] = {}
-    for name, rows in throughout(window).items():
+    for name, rows in workers.items():
         silence = rows[-1].silence
         if silence is None or window[-1].time - silence.since < patience:
             continue
@@ -107,7 +109,7 @@ def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
             f"{with_verb(others, 'has', 'have')} also acknowledged nothing for at least"
             f" {whole_seconds(silent[others[-1]])}."
         )
-    peers = [rows for name, rows in throughout(window).items() if name not in silent and not rows[-1].shared]
+    peers = [rows for name, rows in workers.items() if name not in silent and not rows[-1].shared]
     if count := sum(rows[-1].load.acknowledged - rows[0].load.acknowledged for rows in peers):
         sentences.append(f"In the last {span_text(window)}, other workers acknowledged {count:,}.")
     if longest is not None:
@@ -126,13 +128,14 @@ def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
 
 def long_held(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if the workers always hold far more messages than their rate of work explains."""
-    least = min(queue_counts(reading).unacknowledged for reading in evidence.settled)
-    finished = evidence.finished[-1] - evidence.finished[0]
+    held = [queue_counts(reading).unacknowledged for reading in evidence.settled]
+    least = min(held)
+    finished = evidence.work_done
     if evidence.seconds < TREND or evidence.now.ready != 0 or least < MIN_LONG_HELD or not finished:
         return None
     seconds = least * evidence.seconds / finished
     is_draining = max(evidence.backlogs) - evidence.backlogs[-1] >= finished / 2
-    most = max(queue_counts(reading).unacknowledged for reading in evidence.settled)
+    most = max(held)
     is_long = 2 * least >= most and seconds >= (evidence.longest_task or MAX_LAG / 2)
     # With a lot of traffic, a few messages that are stuck barely change the average, but the count never drops.
     is_constant = least >= CONSTANT_SHARE * most and evidence.longest_task is None
@@ -158,12 +161,8 @@ def stranded(evidence: QueueEvidence) -> QueueFinding | None:
     )
     passing = min(max(evidence.largest_delivery_step, acknowledged), sum(limits) if all(limits) else math.inf)
     smallest_holder = min((holder.held for holder in now.holders), default=math.inf)
-    since = list(
-        itertools.takewhile(
-            lambda reading: _unexplained(reading) > passing or _unexplained(reading) >= smallest_holder,
-            reversed(evidence.readings),
-        )
-    )[::-1]
+    least = min(passing + 1, smallest_holder)
+    since = streak(evidence.readings, lambda reading: _unexplained(reading) >= least)
     if not since or now.time - since[0].time < WINDOW:
         return None
     counts = list(map(_unexplained, since))
@@ -250,11 +249,7 @@ def republishing(evidence: QueueEvidence) -> QueueFinding | None:
 
 def _unexplained(reading: QueueReading) -> int:
     """Return how many of the queue's unacknowledged messages no subscribed worker holds, or 0 if that's unknown."""
-    if (
-        reading.queue is None
-        or reading.unlisted
-        or any(worker.load.late for worker in reading.workers.values())
-    ):
+    if reading.queue is None or not reading.has_all_workers:
         return 0
     held = sum(worker.load.unacknowledged for worker in reading.workers.values() if worker.subscribed)
     return max(0, reading.queue.unacknowledged - held)
