@@ -110,7 +110,7 @@ def dropped(evidence: QueueEvidence) -> QueueFinding | None:
     return QueueFinding(
         "dropped",
         f"{_about(lost)} {_may_have(lost)}left the queue without being {step} in {evidence.span}",
-        f"Meanwhile, {balance.published:,} were published and {balance.finished:,} {how}, and"
+        f"Meanwhile, {plural(balance.published, 'was', 'were')} published and {balance.finished:,} {how}, and"
         f" {backlog_change(evidence.readings)}. {_doubt(lost)}{fate}",
         causes,
         warning=lost.is_certain and is_much and not is_by_design,

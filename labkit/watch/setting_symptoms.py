@@ -9,7 +9,7 @@ from labkit.watch.balance import waiting
 from labkit.watch.evidence import QueueEvidence
 from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.readings import MAX_LAG
-from labkit.watch.windows import TREND, climbs
+from labkit.watch.windows import TREND, climbs, count_rises
 from labkit.watch.worker_symptoms import with_verb
 
 MIN_DELETED = 10  # waiting messages; a worker may have finished fewer since the last report
@@ -175,8 +175,11 @@ def auto_ack(evidence: QueueEvidence) -> QueueFinding | None:
         'The broker\'s log says "PRECONDITION_FAILED - unknown delivery tag".',
         causes.with_setting("Subscribe with manual acknowledgement.", causes.MANUAL_ACKS, evidence),
     )
-    keeps_leaving = evidence.has_brief_workers or len(evidence.departures) > 1
-    title = "Messages are being taken with automatic acknowledgement"
+    is_repeated = count_rises([counts.automatic for counts in evidence.counts]) > 2
+    keeps_leaving = is_repeated and (
+        evidence.has_brief_workers or len(evidence.departures) > max(1, evidence.vanished)
+    )
+    title = "Messages were taken with automatic acknowledgement"
     if keeps_leaving:
         title = "Workers with automatic acknowledgement keep disconnecting"
     elif names:

@@ -16,6 +16,7 @@ from labkit.watch.findings import SHARED_PROBLEMS, QueueFinding, importance
 from labkit.watch.queue_watch import DELETED, QueueWatch
 from labkit.watch.readings import WorkerReading, one_line
 from labkit.watch.sampler import QueueSampler
+from labkit.watch.uneven_symptoms import in_words
 
 WORKER_HEADS = ("Worker", "Unacked", "Prefetch", "Delivered", "Acked", "Redelivered")
 QUEUE_HEADS = ("Queue", "State", "Workers", "Ready", "Unacked", "Published", "Acked")
@@ -29,7 +30,6 @@ STATES: dict[Health, str] = {
 }
 MARKERS = {"warning": "[!] ", "unsure": "[?] "}
 NEEDS_ATTENTION = ("warning", "unsure")
-EVEN_LOAD = "In no sample did a worker of this queue have several messages while another had none."
 MAX_ROWS = 20  # workers, or queues that need no attention
 MAX_QUEUE_ROWS = 100  # if they all have a warning
 MAX_DETAILED = 10  # queues whose findings, balance and workers are shown in full
@@ -183,11 +183,9 @@ def queue_blocks(
     if not any(watch.verdict.sentence == finding.sentence for finding in findings):
         report.insert(0, verdict_text(watch))
     is_stream = bool(now and now.queue and now.queue.type == "stream")
-    is_reported = any(
-        "hoarding" in (each.problem, *each.covers) and each.last_seen is None for each in findings
-    )
+    is_reported = any(each.problem == "hoarding" and each.last_seen is None for each in findings)
     if not is_stream and not is_reported and (uneven := watch.uneven_load):
-        report.append(f"In {uneven.clause('messages')}." if uneven.samples else EVEN_LOAD)
+        report.append(f"{in_words(uneven, watch.readings)}.")
     if watch.balance and not is_stream:
         report += _balance_blocks(watch.balance)
     loads = list(watch.workers.values())

@@ -16,7 +16,15 @@ from labkit.watch import causes
 from labkit.watch.evidence import MIN_BATCH_SIZE, QueueEvidence
 from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.readings import MAX_LAG, QueueReading, one_line
-from labkit.watch.windows import SUSTAINED, climbs, has_drained, has_fixed_pace, last_window, throughout
+from labkit.watch.windows import (
+    SUSTAINED,
+    climbs,
+    has_drained,
+    has_fixed_pace,
+    last_window,
+    span_text,
+    throughout,
+)
 
 Explanation = tuple[str, causes.Causes, bool]  # more facts, the causes, and whether messages certainly waited
 
@@ -55,6 +63,14 @@ def measure(readings: Sequence[QueueReading], statistics_age: float) -> UnevenLo
     return load if load.total else None
 
 
+def in_words(load: UnevenLoad, readings: Sequence[QueueReading]) -> str:
+    """Return the measure as a title, with the period that it covers if that isn't the whole watch."""
+    if not load.samples:
+        return f"No uneven load was measured at this queue's workers in the last {span_text(readings)}"
+    opening = f"Over the last {span_text(readings)}, in" if readings[0].time > MAX_LAG else "In"
+    return f"{opening} {load.clause('messages')}"
+
+
 def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | None:
     """Return a finding if messages collect at one worker while another has nothing to do."""
     unanswered = (counts.delivered - counts.acknowledged for counts in evidence.counts)
@@ -75,8 +91,8 @@ def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | Non
     peaks = some([f"{load.peaks[name]:,} at {name}" for name in names], MAX_NAMED)
     return QueueFinding(
         "hoarding",
-        f"In {load.clause('messages')}",
-        f"The samples cover {evidence.span}, and the uneven ones show a load of up to {peaks}.{facts}",
+        in_words(load, evidence.readings),
+        f"Those samples show a load of up to {peaks}.{facts}",
         possible,
         names,
         is_certain,
@@ -115,7 +131,7 @@ def _among_workers(names: Sequence[str], load: UnevenLoad, evidence: QueueEviden
         facts = f" RabbitMQ reports no prefetch limit for {names[0]}."
     idle = [worker for name, worker in evidence.workers.items() if name in load.samples[-1].idle]
     is_certain = any(_keeps_waiting(name, load, evidence) for name in names[:MAX_NAMED])
-    if idle and all(worker.standby for worker in idle):
+    if idle and all(worker.standby and worker.subscribed for worker in idle):
         facts += " Workers with a lower consumer priority only get what doesn't fit in its prefetch window."
         is_certain = False
     elif "Celery" in evidence.clients and any(worker.has_acknowledged for worker in idle):

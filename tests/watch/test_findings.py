@@ -382,6 +382,17 @@ def test_auto_ack_workers_that_keep_disconnecting_may_be_acknowledging_as_well()
     assert "unknown delivery tag" in finding.causes[0].check
 
 
+def test_one_killed_auto_ack_worker_is_not_one_that_keeps_disconnecting():
+    (finding,) = watched(report(), *[report(published=10, delivered=10, automatic=10)] * 20).findings
+    assert "after its work is done" in finding.fix
+
+
+def test_uneven_load_names_its_period_if_that_is_not_the_whole_watch():
+    reports = hoards(20)
+    (finding,) = watched(*reports[:10], None, *reports[10:]).findings
+    assert re.findall(r"\d+", finding.title) == ["18", "100"]
+
+
 def test_a_queue_whose_publisher_has_stopped_is_not_healthy():
     reports = [working(min(index, 10), 0) for index in range(30)]
     assert watched(*reports[:15]).verdict.health == "healthy"

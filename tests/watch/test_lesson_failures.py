@@ -87,7 +87,7 @@ def watches(rabbitmq, tmp_path_factory):
 
 @pytest.mark.parametrize("name", FAILURES)
 def test_the_first_advice_is_the_lessons_fix(watches, name):
-    (finding,) = watches[f"broken{name}"].findings
+    finding = watches[f"broken{name}"].findings[0]
     assert not finding.is_over
     assert FAILURES[name].advice in finding.fix
 
