@@ -12,7 +12,7 @@ from dataclasses import replace
 from labkit.base.words import duration, plural
 from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import MAX_CAUSES, Cause
-from labkit.watch.readings import MAX_LAG
+from labkit.watch.readings import MAX_LAG, WorkerReading
 from labkit.watch.windows import climbs, has_drained
 
 Causes = tuple[Cause, ...]
@@ -188,7 +188,7 @@ def standstill(evidence: QueueEvidence, names: Sequence[str], *, keeps_receiving
     holds_one = all(worker.load.unacknowledged <= 1 for worker in workers) or all(
         consumer.prefetch == 1 for consumer in evidence.now.subscriptions
     )
-    acknowledges = bool(names) and all(has_drained(evidence.histories.get(name, ())) for name in names)
+    has_refilled = any(_has_refilled(evidence.histories.get(name, ())) for name in names)
     # Code that skips acknowledgements would affect the other workers, too.
     has_stopped = evidence.pauses[-1] < MAX_LAG and all(
         evidence.workers[name].has_acknowledged for name in names
@@ -204,8 +204,8 @@ def standstill(evidence: QueueEvidence, names: Sequence[str], *, keeps_receiving
         (is_celery or holds_one or has_stopped) and HANGS,
         is_celery and CELERY_RATE_LIMIT,
         is_celery and delayed(evidence),
-        is_waiting_for_more and acknowledges and OPEN_BATCH,
-        (holds_one or not acknowledges) and SKIPPED_ACK,
+        is_waiting_for_more and has_refilled and OPEN_BATCH,
+        SKIPPED_ACK,
         HANGS,
         not holds_one and OPEN_BATCH,
     )
@@ -379,6 +379,13 @@ def late_limit(evidence: QueueEvidence) -> Cause | None:
         "Set the prefetch count (basic_qos) before you subscribe (basic_consume), and restart the worker.",
     )
     return late if limit else None
+
+
+def _has_refilled(rows: Sequence[WorkerReading]) -> bool:
+    """Return True if a worker has collected more messages since it drained, rather than having some left over."""
+    held = [row.load.unacknowledged for row in rows]
+    last_rise = max((index for index in range(1, len(held)) if held[index] > held[index - 1]), default=0)
+    return has_drained(rows[:last_rise])
 
 
 def _vanished(evidence: QueueEvidence) -> Causes:

@@ -382,6 +382,14 @@ def test_auto_ack_workers_that_keep_disconnecting_may_be_acknowledging_as_well()
     assert "unknown delivery tag" in finding.causes[0].check
 
 
+@pytest.mark.parametrize(("arrivals", "first"), [(0, causes.SKIPPED_ACK), (9, causes.OPEN_BATCH)])
+def test_earlier_acknowledgements_do_not_rule_out_that_the_remaining_ones_were_skipped(arrivals, first):
+    reports = [hoard(count, 40) for count in (0, 12, 24, 37)] + [hoard(37, 40 + arrivals)] * 26
+    (finding,) = watched(*reports).findings
+    assert finding.causes[0] == first
+    assert causes.SKIPPED_ACK in finding.causes
+
+
 def test_one_killed_auto_ack_worker_is_not_one_that_keeps_disconnecting():
     (finding,) = watched(report(), *[report(published=10, delivered=10, automatic=10)] * 20).findings
     assert "after its work is done" in finding.fix
