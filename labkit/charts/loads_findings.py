@@ -225,7 +225,7 @@ def _own_backlog(series: LoadSeries) -> str:
 def _uneven_load(run: ChartInput, series: LoadSeries) -> str:
     uneven = uneven_load(series)
     # A worker that acknowledges first still has a task when the API says that it has none.
-    return f"In {uneven.clause('tasks')}" if uneven.is_lasting and not acks_early(run) else ""
+    return f"For {uneven.clause('tasks')}" if uneven.is_lasting and not acks_early(run) else ""
 
 
 def _highest_load(run: ChartInput, series: LoadSeries) -> str:

@@ -1,4 +1,4 @@
-"""Measure uneven load: in how many samples one worker had several messages while another had none.
+"""Measure uneven load: for how much of the time one worker had several messages while another had none.
 
 The two workers must consume from the same queue, or from sibling queues. The API can't see how many messages a worker
 processes at once, so this says where the messages were, and leaves open whether they had to wait there.
@@ -19,7 +19,7 @@ from labkit.loads.loads import Depth, QueueSample, Sample
 from labkit.loads.ownership import UNLISTED
 from labkit.loads.series import LoadSeries
 
-MIN_SHARE = 0.1  # of the samples, for uneven load to be worth a mention
+MIN_SHARE = 0.1  # of the time, for uneven load to be worth a mention
 
 
 class UnevenSample(NamedTuple):
@@ -37,7 +37,7 @@ class UnevenSample(NamedTuple):
 
 @dataclass(frozen=True)
 class UnevenLoad:
-    """The ``samples`` with uneven load, out of the ``total`` that have a number for any worker.
+    """The ``samples`` with uneven load, out of ``total`` seconds with a number for any worker.
 
     Attributes:
         lag: How old the API's numbers can be, in seconds.
@@ -45,14 +45,14 @@ class UnevenLoad:
     """
 
     samples: Sequence[UnevenSample]
-    total: int
+    total: float
     lag: float
     idle_load: int = 0
 
     @property
     def share(self) -> float:
-        """The share of the samples with uneven load, from 0 to 1."""
-        return len(self.samples) / max(self.total, 1)
+        """The share of that time with uneven load, from 0 to 1."""
+        return self.seconds / self.total if self.total else 0.0
 
     @property
     def seconds(self) -> float:
@@ -78,7 +78,7 @@ class UnevenLoad:
         return dict(sorted(peaks.items(), key=lambda peak: (-peak[1], natural(peak[0]))))
 
     def clause(self, noun: str) -> str:
-        """Return the measure in words, to follow "in". A worker is only named if it fits every sample."""
+        """Return the measure in words, to follow "for". A worker is only named if it fits every sample."""
         busy = [name for name in self.peaks if all(name in sample.busy for sample in self.samples)]
         idle = (
             frozenset.intersection(*(sample.idle for sample in self.samples)) - {UNLISTED}
@@ -89,10 +89,10 @@ class UnevenLoad:
         is_sibling = self.spans_queues and all(sample.spans_queues for sample in self.samples)
         other = "another queue's worker" if is_sibling else "another"
         second = called(min(idle, key=natural)) if idle else other
-        percent = 100 * len(self.samples) // max(self.total, 1)
+        percent = round(100 * self.share)
         share = "under 1%" if self.samples and not percent else f"{percent}%"
         least = "at most one" if self.idle_load else "none"
-        return f"{share} of the samples, {first} had several {noun} while {second} had {least}"
+        return f"{share} of the sampled time, {first} had several {noun} and {second} {least}"
 
 
 def family(queue: str) -> str:
@@ -120,19 +120,19 @@ def uneven_load(series: LoadSeries, idle_elsewhere: Sequence[bool] = ()) -> Unev
 
 def _measure(series: LoadSeries, idle_elsewhere: Sequence[bool], idle_load: int) -> UnevenLoad:
     found = []
-    total = 0
+    total = 0.0
     for index, (start, end) in enumerate(periods(series.times)):
         sample = series.samples[index]
         held = {
             name: load for name, curve in series.workers.items() if (load := curve.values[index]) is not None
         }
-        total += bool(held)
+        total += end - start if held else 0.0
         # With automatic acknowledgement, the broker has no idea how many messages a worker is holding.
         for automatic in (load.worker for load in sample.loads if load.automatic):
             held.pop(automatic, None)
         outsiders = {UNLISTED} if idle_elsewhere and idle_elsewhere[index] else set()
         parts = list(_uneven_queues(_queues(sample), held, outsiders, idle_load))
-        if parts:
+        if parts and end > start:
             busy = {name: load for loads, _, _ in parts for name, load in loads.items()}
             idle = frozenset().union(*(names for _, names, _ in parts))
             found.append(UnevenSample(end, end - start, busy, idle, all(spans for _, _, spans in parts)))

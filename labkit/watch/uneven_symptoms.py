@@ -67,7 +67,7 @@ def in_words(load: UnevenLoad, readings: Sequence[QueueReading]) -> str:
     """Return the measure as a title, with the period that it covers if that isn't the whole watch."""
     if not load.samples:
         return f"No uneven load was measured at this queue's workers in the last {span_text(readings)}"
-    opening = f"Over the last {span_text(readings)}, in" if readings[0].time > MAX_LAG else "In"
+    opening = f"In the last {span_text(readings)}, for" if readings[0].time > MAX_LAG else "For"
     return f"{opening} {load.clause('messages')}"
 
 
@@ -92,7 +92,7 @@ def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | Non
     return QueueFinding(
         "hoarding",
         in_words(load, evidence.readings),
-        f"Those samples show a load of up to {peaks}.{facts}",
+        f"In that time, the load reached {peaks}.{facts}",
         possible,
         names,
         is_certain,

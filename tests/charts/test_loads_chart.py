@@ -55,7 +55,7 @@ def test_totals_appear_only_where_the_curves_do_not_tell_the_story(run, totals):
 @pytest.mark.parametrize(
     ("run", "title"),
     [
-        (no_limit, "In 75% of the samples, Ada had several tasks while Ben had none"),
+        (no_limit, "For 75% of the sampled time, Ada had several tasks and Ben none"),
         (automatic, "With auto_ack, RabbitMQ delivered 10 tasks and kept none"),
         (crash, "Ben disconnected, and 4 tasks were redelivered to Ada"),
         (prefetch_one, "The backlog stayed in the queue: no worker held more than 1 task"),

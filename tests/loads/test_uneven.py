@@ -1,6 +1,7 @@
 """The measure of uneven load counts what the samples show, wherever the messages are."""
 
 import re
+from dataclasses import replace
 
 import pytest
 from hypothesis import given, settings
@@ -10,7 +11,7 @@ from support.sampled_runs import GONE, SILENT, sampled
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import family, uneven_load
 
-COURSE = st.lists(st.sampled_from([0, 0, 1, 2, 5]), min_size=10, max_size=10)
+COURSE = st.lists(st.sampled_from([0, 0, 1, 2, 5]), min_size=11, max_size=11)
 
 
 def measured(**numbers):
@@ -24,18 +25,25 @@ def test_the_sentence_is_true_whether_the_messages_are_prefetched_or_in_sibling_
     held = {name: [min(load, 1) for load in course] for name, course in loads.items()}
     ready = {name: [max(load - 1, 0) for load in course] for name, course in loads.items()}
     uneven = measured(own=ready, **held) if is_queued else measured(**loads)
-    pattern = r"(\d+)% of the samples, (.+) had several tasks while (.+) had (none|at most one)"
+    pattern = r"(\d+)% of the sampled time, (.+) had several tasks and (.+) (none|at most one)"
     percent, busy, idle, least = re.fullmatch(pattern, uneven.clause("tasks")).groups()
     highest = loads.get(busy) or map(max, *courses)
     lowest = loads.get(idle) or map(min, *courses)
     several, spare = (2, 0) if least == "none" else (4, 1)
-    count = sum(high >= several and low <= spare for high, low in zip(highest, lowest, strict=True))
+    _, *seconds = zip(highest, lowest, strict=True)  # the first sample only starts the clock
+    count = sum(high >= several and low <= spare for high, low in seconds)
     assert int(percent) == 10 * count == round(100 * uneven.share)
 
 
 @pytest.mark.parametrize("unknown", [SILENT, GONE])
 def test_a_worker_without_numbers_is_not_idle(unknown):
-    assert measured(Ada=[5] * 8, Ben=[0, 0] + [unknown] * 6).share == 2 / 8
+    assert measured(Ada=[5] * 8, Ben=[0, 0] + [unknown] * 6).share == 1 / 7
+
+
+def test_faster_sampling_at_the_end_does_not_dilute_the_share():
+    loads = sampled(Ada=[5] * 7 + [0] * 3, Ben=[0] * 10).loads
+    loads.samples += [replace(loads.samples[-1], time=10 + tenth / 10) for tenth in range(1, 11)]
+    assert uneven_load(LoadSeries(loads)).share == pytest.approx(0.6)
 
 
 def test_the_worker_of_an_unrelated_queue_is_no_peer():

@@ -6,6 +6,7 @@ import re
 
 from labkit import charts
 from labkit.ledger import Kind
+from labkit.loads.curve import periods
 from labkit.loads.series import LoadSeries
 from support.load_picture import labels
 
@@ -31,8 +32,10 @@ class Record:
         self.redelivered = {name: set() for name in self.workers}
         origin = run.ledger.first_task_time()
         series = LoadSeries(run.loads, origin)
-        numbers = zip(series.times, *(curve.values for curve in series.workers.values()), strict=True)
-        self.sampled_at = [time for time, *loads in numbers if set(loads) - {None}]
+        numbers = zip(
+            periods(series.times), *(curve.values for curve in series.workers.values()), strict=True
+        )
+        self.sampled_at = {end: end - start for (start, end), *loads in numbers if set(loads) - {None}}
         open_holds = {}
         for event in run.ledger.events():
             time = event.time - origin
@@ -127,8 +130,12 @@ def _title_is_true(title, record):
 
 def _is_uneven(record, percent, busy, idle, least):
     busy, idle = ([name] if name in record.workers else record.workers for name in (busy, idle))
-    possible = [record.allows_uneven(time, busy, idle, int(least != "none")) for time in record.sampled_at]
-    return 0 < int(percent) <= 100 * sum(possible) / len(possible)
+    possible = [
+        seconds
+        for time, seconds in record.sampled_at.items()
+        if record.allows_uneven(time, busy, idle, int(least != "none"))
+    ]
+    return 0 < int(percent) <= math.ceil(100 * sum(possible) / sum(record.sampled_at.values()))
 
 
 def _is_handover(record, gone, count, heirs):
@@ -164,7 +171,7 @@ def _are_totals(record, text):
 
 
 TITLES = {
-    r"In (\d+)% of the samples, (.+) had several tasks while (.+) had (none|at most one)": _is_uneven,
+    r"For (\d+)% of the sampled time, (.+) had several tasks and (.+) (none|at most one)": _is_uneven,
     r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
     r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept none": _is_automatic,
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,

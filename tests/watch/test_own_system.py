@@ -286,7 +286,7 @@ def watched(broker, tmp_path_factory):
             is_diagnosed = all(problem in warnings(samplers[queue]) for queue, problem in expected.items())
             if (is_diagnosed and seconds >= MIN_WATCH) or time.monotonic() > deadline:
                 break
-        loads.wait_for(r"\[!\] In \d+% of the samples")
+        loads.wait_for(r"\[!\] For \d+%")
         loads.interrupt()
         loads.status = loads.end()
         metrics.status = metrics.end()

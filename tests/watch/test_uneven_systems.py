@@ -111,7 +111,7 @@ def test_the_finding_the_json_and_the_charts_title_have_the_same_number():
     queues = json.loads(report_files.as_json(watched(0).sampler))["queues"]
     shares = {queue["vhost"]: queue["uneven_load"]["share"] for queue in queues if queue["uneven_load"]}
     titles = f"{watch.findings[0].title} {charts.loads(watch.loads).title}"
-    assert re.findall(r"(\d+)%", titles) == [str(int(100 * shares["sometimes_long"]))] * 2
+    assert re.findall(r"(\d+)%", titles) == [str(round(100 * shares["sometimes_long"]))] * 2
     assert 0.4 < shares["sometimes_long"] < 0.9
     assert shares["healthy_rarely_long"] == 0
 
