@@ -11,6 +11,7 @@ import itertools
 import os
 import signal
 import sys
+import textwrap
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -25,30 +26,42 @@ from labkit.commands.invalid_arguments import InvalidArgumentsError
 from labkit.errors import LabError, SetupError
 from labkit.setup import course_folder
 
-COMMANDS = {
-    "start": "set up the lab and open the first lesson in JupyterLab (the default command)",
-    "editor": "set up the lab for VS Code or another editor, without opening JupyterLab",
-    "reset": "get a fresh copy of a lesson, and keep yours as a backup",
-    "broker": "start, stop, restart, kill or inspect the lab's RabbitMQ",
-    "send": "publish messages from this terminal",
-    "worker": "process messages in this terminal",
-    "shell": "open a shell in which your own programs use the lab's Python and broker",
-    "metrics": "print a snapshot of the queues, workers and counters, with any alerts",
-    "loads": "watch the load of a queue's workers on any broker, and diagnose their problems",
-    "tap": "watch the traffic of any AMQP program, and inject faults",
-    "judge": "test your own worker program under real faults",
-    "compare": "run several dispatch strategies on the same tasks and compare the results",
-    "plan": "find the prefetch count and the number of workers that your workload needs",
-    "playground": "compare strategies in your browser, without writing code",
-    "class": "host a class at a single address, with a shared broker and a JupyterLab server for each learner",
-    "course": "create or check your own course: a folder of adapted and new lessons",
-    "join": "join a class from your own copy of the lab",
-    "report": "run lessons and save each one as a web page that you can read, print or hand in",
-    "site": "run all the lessons and build a website that contains the course and the manual",
-    "bench": "benchmark the lab against plain pika and other clients",
-    "doctor": "check this machine for problems and explain how to fix them",
-    "test": "install the test dependencies and run the tests with pytest",
+COMMANDS_BY_READER = {
+    "for learners": {
+        "start": "set up the lab and open the first lesson (the default command)",
+        "editor": "set up the lab for VS Code or another editor",
+        "reset": "get a fresh copy of a lesson, and keep yours as a backup",
+        "broker": "start, stop, restart, kill or inspect the lab's RabbitMQ",
+        "send": "publish messages from this terminal",
+        "worker": "process messages in this terminal",
+        "shell": "open a shell that uses the lab's Python and broker",
+        "join": "join a class from your own copy of the lab",
+        "report": "save lessons as web pages that you can read, print or hand in",
+        "doctor": "check this machine for problems and explain how to fix them",
+        "test": "check that the lessons work here, or run any of the other tests",
+    },
+    "for anyone comparing strategies": {
+        "compare": "race several dispatch strategies on the same tasks",
+        "playground": "compare strategies in your browser, without writing code",
+    },
+    "for teachers": {
+        "class": "host a class, with a shared broker and a JupyterLab per learner",
+        "course": "create or check your own course of adapted and new lessons",
+        "site": "run the lessons and build a website of the course and manual",
+    },
+    "for engineers with their own system": {
+        "loads": "chart your workers' load on any broker, and diagnose problems",
+        "metrics": "print the queues, workers and counters, with any alerts",
+        "tap": "watch the traffic of any AMQP program, and inject faults",
+        "judge": "test your own worker program under real faults",
+        "plan": "find the prefetch count and number of workers that you need",
+    },
+    "for contributors": {
+        "bench": "benchmark the lab against plain pika and other clients",
+    },
 }
+COMMANDS = {name: summary for group in COMMANDS_BY_READER.values() for name, summary in group.items()}
+HELP_WIDTH = 78  # columns
 EXIT_STATUS = (
     "Unless a command says otherwise, its exit status is 0 if it succeeded, 1 if it failed, 2 if its arguments are"
     " invalid, and 130 if it was interrupted with Ctrl-C."
@@ -133,17 +146,31 @@ def declare_command(name: str, parser: argparse.ArgumentParser) -> None:
     module.add_arguments(parser)
 
 
+def _overview() -> str:
+    """Return the description in ``labkit --help``. It lists the commands, because argparse can't group them."""
+    width = max(map(len, COMMANDS))
+    lines = ["See how RabbitMQ work queues behave, in Jupyter notebooks on a real broker."]
+    for reader, commands in COMMANDS_BY_READER.items():
+        lines += ["", f"{reader}:"]
+        lines += [f"  {name:<{width}}  {summary}" for name, summary in commands.items()]
+    return "\n".join(lines)
+
+
 def _parse(argv: list[str]) -> argparse.Namespace:
     parser = help_text.Parser(
         prog="labkit",
-        description="A Jupyter teaching lab that shows how RabbitMQ work queues behave on a real broker.",
-        epilog=EXIT_STATUS,
+        usage="%(prog)s [COMMAND] [options]",
+        description=_overview(),
+        epilog=textwrap.fill(f"Add --help to a command to see its options. {EXIT_STATUS}", HELP_WIDTH),
+        formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )
     parser.add_argument("--version", action="version", version=f"labkit {__version__}")
-    subparsers = parser.add_subparsers(dest="command", metavar="COMMAND", required=True)
-    for name, summary in COMMANDS.items():
-        sub = subparsers.add_parser(name, help=summary, allow_abbrev=False)
+    subparsers = parser.add_subparsers(
+        prog=parser.prog, dest="command", metavar="COMMAND", required=True, help=argparse.SUPPRESS
+    )
+    for name in COMMANDS:
+        sub = subparsers.add_parser(name, allow_abbrev=False)
         if name == argv[0]:  # importing all of them would take longer than all else here
             declare_command(name, sub)
     if argv[0] != "test":

@@ -1,35 +1,14 @@
 """Race dispatch strategies on the same tasks, and print a verdict.
 
 examples:
-  labkit compare --list
   labkit compare --scenario flood
-  labkit compare --scenario uneven --strategy prefetch=2 --strategy polling
-  labkit compare --workload "5,1,5,1" --fault crash:worker-1@0.3
+  labkit compare --strategy prefetch=2 --strategy polling,interval=1
+  labkit compare --workload 5,1,5,1 --fault crash:worker-1@0.3
   labkit compare --workload jobs.csv --workers 8 --save results
-  labkit compare --workload jobs.csv --strategy my_file.py:VipLane,prefetch=1
-  labkit compare --workload jobs.csv --workers 40 --simulate
-  labkit compare --workers 4 --vary utilization=0.3,0.5,0.7,0.8,0.9
-  labkit compare --vary spread=0,1,2 --measure wait-p99 --simulate --overhead 0
-  labkit compare --workload random --seeds 10
-  labkit compare --code priority-queue
+  labkit compare --workers 4 --vary utilization=0.5,0.7,0.9
 
-To choose a strategy, give a name from --list, some settings, or both, as in
-priority-queue,prefetch=5. The settings include prefetch=1, ack=automatic,
-queue_type=quorum, publish_first=yes, priorities=10/0, confirms=no, workers=4
-and speeds=1/1/0.5, or any other worker setting; 'default' changes nothing.
-For your own strategy, name a Python file and a class or variable in it, or just
-the file if it defines only one strategy. The command executes that file.
-
-A workload can be a list of task costs in dots ("5,1,5,1" or "12x10 60x0.2"), a
-list of durations with a unit ("2s, 500ms", or "12x1.5s" for twelve tasks), a
-file with one row per task, or a built-in workload: equal, growing, alternating,
-random, bursts, steady or poisson. Put a built-in workload's settings after a
-colon, as in alternating:count=20,heavy=8 or poisson:mean=50ms,durations=pareto.
-Durations are in ms, s, min or h, and a list can't mix them with dots. All the
-tasks in a list arrive at the same time.
-
-The exit status is 2 for an impossible combination or an unusable file, and 1 if
-the broker or a run fails. See docs/comparing/strategies.md.
+For every setting of a strategy or workload, see docs/reference/settings.md.
+An impossible combination or an unusable file gives exit status 2.
 """
 
 from __future__ import annotations
@@ -66,58 +45,40 @@ MAX_REPLAYED_TASKS = 50_000  # for the estimate; a larger file is first judged b
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit compare``. None has a default, which would override a scenario's value."""
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
-    parser.usage = "%(prog)s [--scenario NAME] [--strategy S]... [--workload W] [options]"
+    parser.usage = "%(prog)s [options]"
 
     what = parser.add_argument_group("what to compare (a scenario supplies whatever you leave out)")
     option = partial(arguments.add_option, what)
-    option("--scenario NAME", "a ready-made set of tasks, workers, faults and strategies; see --list")
+    option("--scenario NAME", "a ready-made comparison from --list")
     option(
         "--strategy S",
-        "a strategy to run; repeat the option to add more (default: round-robin and prefetch)",
+        "a name from --list, settings, or both; or FILE.py:CLASS, which runs that file. Repeat it to add more"
+        " (default: round-robin and prefetch)",
         action="append",
     )
     option(
         "--workload W",
-        f"a list of costs, a file or a built-in workload (default: {DEFAULT_WORKLOAD} heavy and light tasks)",
+        'a file of tasks, durations such as "2s,12x500ms", costs in dots, or a built-in workload such as'
+        f" equal:count=20 (default: {DEFAULT_WORKLOAD})",
     )
-    option("--workers N", "the number of workers, unless a strategy sets its own (default: 2)")
-    add_speeds(what, "each worker's speed, as an alternative to --workers")
+    option("--workers N", "the number of workers (default: 2)")
+    add_speeds(what, "one speed per worker")
     option(
         "--fault F",
-        "a fault to inject, such as crash:worker-1@1.5, stop:worker-1@1, cut:worker-2@1, join@2 or restart-broker@1;"
-        " can be repeated. The time is in seconds after the first task (default: 1). Your faults replace the"
-        " scenario's, and 'none' removes them all",
+        "a fault such as crash:worker-1@1.5, join@2 or restart-broker@1, or 'none'; can be repeated",
         action="append",
     )
-    option("--latency TIME", "the one-way delay between the workers and the broker, such as 25ms or 0.025")
-    option("--focus F", "what the verdict focuses on: time, finish, class, key, order or safety")
-    option(
-        "--baseline S",
-        "the strategy that the verdict compares the others with: its label, its --strategy value, or its position"
-        " counting from 1 (default: the first)",
-    )
+    option("--latency TIME", "the one-way delay to the broker, such as 25ms")
+    option("--focus F", "judge by time, finish, class, key, order or safety")
+    option("--baseline S", "the strategy to compare against (default: the first)")
     option("--seconds-per-dot X", "seconds of work per dot (default: 0.1)", arguments.duration)
     arguments.add_course(parser)
 
     curves = parser.add_argument_group("curves and chance (the default workload is then poisson)")
     option = partial(arguments.add_option, curves)
-    option(
-        "--vary NAME=V,V,...",
-        "compare at each of these values of utilization, workers, latency, or a numeric setting of the strategies or"
-        " the workload, such as choices or spread",
-        action="append",
-    )
-    option(
-        "--seeds N",
-        "repeat with N random seeds, and name a winner only if the difference is significant (default with --vary:"
-        " 10, if there is randomness and the model can simulate it)",
-        arguments.positive,
-    )
-    option(
-        "--measure M",
-        "what the curves show: wait or finish, with -mean, -median, -p95, -p99 or -max, and optionally a class of"
-        " tasks, as in wait-p99 or finish-mean:long",
-    )
+    option("--vary NAME=V,V,...", "vary utilization, workers, latency or another number", action="append")
+    option("--seeds N", "repeat with N random seeds, to rule out luck", arguments.positive)
+    option("--measure M", "what to plot, such as wait-p99 or finish-mean:long")
 
     how = parser.add_argument_group("how to run it")
     option = partial(arguments.add_option, how)
@@ -130,43 +91,22 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         dest="in_turn",
         action="store_const",
         const=False,
-        help="run the strategies at the same time, even if they would interfere with each other",
+        help="run them side by side, even if they would interfere",
     )
-    option(
-        "--speed-up X",
-        "speed up the work, the pauses, the fault schedule and the strategies' timers by a factor of X; give all times"
-        " as they are before the speed-up",
-        arguments.above_zero,
-    )
-    option(
-        "--overhead TIME",
-        "what the model adds to each delivery, including its acknowledgement; 0 gives the textbook queue (default:"
-        " 0.8ms)",
-    )
+    option("--speed-up X", "run the tasks, faults and timers X times as fast", arguments.above_zero)
+    option("--overhead TIME", "what the model adds to each delivery (default: 0.8ms)")
     option("--repeat N", "run each strategy N times and use its best run", arguments.positive)
-    option("--save DIR", "save the runs, the table (CSV) and every chart (PNG and SVG) in this folder", Path)
+    option("--save DIR", "save the runs, the table (CSV) and the charts", Path)
     how.add_argument("--details", action="store_true", help="print every measure, and what each one means")
-    how.add_argument(
-        "--yes",
-        action="store_true",
-        help="run a comparison of ten minutes or more without asking; otherwise, the command offers to simulate it,"
-        " or fails if there is no terminal",
-    )
+    how.add_argument("--yes", action="store_true", help="don't ask before a race of ten minutes or more")
 
     instead = parser.add_argument_group("without a broker").add_mutually_exclusive_group()
     instead.add_argument(
-        "--simulate",
-        action="store_true",
-        help="work out the results with a model of RabbitMQ, for a workload that is too long to race; this can't"
-        " be combined with --in-turn, --race, --speed-up, --repeat or faults",
+        "--simulate", action="store_true", help="work out the results with a model of RabbitMQ"
     )
     instead.add_argument("--list", action="store_true", help="list the strategies and scenarios")
     instead.add_argument(
-        "--code",
-        nargs="?",
-        const="",
-        metavar="S",
-        help="print the plain pika code for strategy S (default: the strategies you selected, or all of them)",
+        "--code", nargs="?", const="", metavar="S", help="print the strategies, or only S, as plain pika code"
     )
     add_reading(parser)
 

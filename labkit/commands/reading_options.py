@@ -37,16 +37,16 @@ def add_reading(parser: argparse.ArgumentParser) -> None:
             f"--{name}", default="", metavar="COLUMN", help=f"the column that says {explanation}"
         )
     for option, name, explanation in (
-        ("--key", "key", "the customer or account that a task belongs to"),
-        ("--class", "task_class", "a task's class, such as short or long"),
-        ("--priority", "priority", "a task's priority, as numbers or as words such as high and low"),
+        ("--key", "key", "a task's customer or account"),
+        ("--class", "task_class", "a task's class"),
+        ("--priority", "priority", "a task's priority"),
     ):
         reading.add_argument(
             option,
             dest=name,
             default="",
             metavar="COLUMN",
-            help=f"the column that shows {explanation}; use 'none' to ignore this column",
+            help=f"the column with {explanation}, or 'none'",
         )
     units = (
         "the unit for numbers that don't have one (s, ms, us, ns, min or h), or the format of values like"
@@ -57,7 +57,7 @@ def add_reading(parser: argparse.ArgumentParser) -> None:
     reading.add_argument("--dates", default="", choices=orders, help="how to read dates like 01/02/2026")
     reading.add_argument("--decimal", default="", choices=("point", "comma"), help="the decimal separator")
     reading.add_argument(
-        "--sheet", metavar="NAME", help="the sheet to read from a workbook (default: the longest sheet)"
+        "--sheet", metavar="NAME", help="the workbook's sheet to read (default: the longest)"
     )
 
 

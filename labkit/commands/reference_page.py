@@ -68,8 +68,10 @@ def render() -> str:
     shared = [
         option for option, count in uses.items() if count >= (2 if option.group else MIN_SHARING_COMMANDS)
     ]
-    rows = [f"| [`{name}`](#{name}) | {_sentence(summary)} |" for name, summary in cli.COMMANDS.items()]
-    parts = [INTRODUCTION, "\n".join(["| Command | What it does |", "|---|---|", *rows])]
+    parts = [INTRODUCTION]
+    for reader, commands in cli.COMMANDS_BY_READER.items():
+        rows = [f"| [`{name}`](#{name}) | {_sentence(summary)} |" for name, summary in commands.items()]
+        parts.append("\n".join([f"| {_sentence(reader)} | What it does |", "|---|---|", *rows]))
     for name, parser in parsers.items():
         parts += _section(name, parser, shared)
     parts += ["## Shared options", *_lists(sorted(shared, key=lambda option: option.group))]

@@ -31,6 +31,17 @@ def test_help_needs_no_packages_programs_or_network():
     assert answer.stderr == ""
 
 
+def test_help_lists_every_command_once_and_begins_with_the_learners(capsys):
+    with pytest.raises(SystemExit):
+        cli.main(["--help"])
+    groups = re.findall(r"^for (.+):\n((?:  .+\n)+)", capsys.readouterr().out, re.M)
+    lines = [line for _, group in groups for line in group.splitlines()]
+    modules = (ROOT / "labkit" / "commands").glob("*_command.py")
+    assert sorted(f"{line.split()[0]}_command" for line in lines) == sorted(path.stem for path in modules)
+    assert (groups[0][0], lines[0].split()[0]) == ("learners", "start")
+    assert max(map(len, lines)) <= cli.HELP_WIDTH
+
+
 def test_every_subcommand_has_help_before_anything_is_installed():
     """All commands run in one process; the test above starts a process of its own."""
     ask = """
