@@ -35,6 +35,12 @@ def record_loads(lab: Lab) -> None:
     charts.loads(runs).savefig(FOLDER / "load-chart.png", dpi=100)
 
 
+def record_comparison(lab: Lab) -> None:
+    """Save the chart of the README's example."""
+    comparison = lab.compare(["round-robin", "prefetch=1"], WORKLOAD, workers=len(WORKERS))
+    charts.comparison(comparison).savefig(FOLDER / "comparison.png", dpi=100)
+
+
 def record_curves(lab: Lab) -> None:
     """Save the curves of the five textbook strategies."""
     strategies = ["random", "round-robin", "two-choices", "shortest-queue", "prefetch"]
@@ -103,6 +109,8 @@ def record_readme() -> None:
     """Save the pictures of the README and the manual."""
     with Lab("readme", seconds_per_dot=LOADS_SECONDS_PER_DOT) as lab:
         record_loads(lab)
+    with Lab("readme") as lab:
+        record_comparison(lab)
     with Lab("readme", seconds_per_dot=RACE_SECONDS_PER_DOT) as lab:
         record_race(lab)
         record_curves(lab)
