@@ -39,11 +39,20 @@ def test_every_link_within_the_repository_leads_somewhere(page):
     assert broken == []
 
 
+def test_only_the_contributors_pages_link_to_the_source():
+    linking = {
+        page.name
+        for page in MANUAL
+        for link in LINK.findall(page.read_text(encoding="utf-8"))
+        if re.match(r"[./]*(labkit|tests)/", link)
+    }
+    assert linking == {"architecture.md", "contributing.md"}
+
+
 def test_the_index_lists_every_page():
     index = ROOT / "docs" / "index.md"
     listed = {(index.parent / link).resolve() for link in LINK.findall(index.read_text("utf-8"))}
-    pages = [*MANUAL, ROOT / "labkit" / "bench" / "README.md"]
-    assert [page for page in pages if page != index and page.resolve() not in listed] == []
+    assert [page for page in MANUAL if page != index and page.resolve() not in listed] == []
 
 
 def test_every_page_has_a_name_of_its_own():

@@ -2,11 +2,6 @@
 
 All servers run as the user who started the class, so members who try can read each other's files: this is for a class
 that trusts each other. https://jupyterhub.readthedocs.io
-
-A learner needs 5 s of CPU time and 0.2 GB to start JupyterLab, and another 6 s and 0.15 GB for the core of lesson 01.
-So 30 learners who run that lesson together need about 190 s of CPU time. These numbers include RabbitMQ, and were
-measured with six simultaneous learners on a VM with 2 cores and 24 GB, Debian 12, RabbitMQ 3.10 and Python 3.11.
-The manual's number for a private node is the resident set size of an idle RabbitMQ 4.2.5 on Debian 12.
 """
 
 from __future__ import annotations

@@ -1,9 +1,5 @@
 """Keep who has solved which exercise, and export it as a table for grading.
 
-The table has a row for each learner and a column for each exercise that anyone has run. A later export adds new
-exercises on the right and new learners at the bottom, and recounts the ``solved`` column. It replaces only results that
-are empty, ``wrong`` or ``not attempted``, and doesn't bring back a deleted ``code`` column.
-
 A result is credited to the account that published it, which RabbitMQ verifies. A result without a verified account,
 such as one from an outdated version of the lab, counts on the teacher's page but not in the table.
 """

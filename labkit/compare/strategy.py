@@ -115,10 +115,16 @@ class Strategy(TeamSettings):
         example="10/0",
     )
     confirms: bool = boolean(True, "use publisher confirms")
-    name: str = setting("", example="mine")
-    workers: int | None = setting(None, check=_workers, parse=int, example="4")
+    name: str = setting("", "the label in tables and charts, instead of a generated one", example="mine")
+    workers: int | None = setting(
+        None, "the number of workers, instead of the comparison's", check=_workers, parse=int, example="4"
+    )
     speeds: tuple[float, ...] = setting(
-        (), check=_team, parse=lambda text: tuple(map(float, text.split("/"))), example="1/1/0.5"
+        (),
+        "one speed per worker, instead of the comparison's workers",
+        check=_team,
+        parse=lambda text: tuple(map(float, text.split("/"))),
+        example="1/1/0.5",
     )
     loads: str = setting(
         "exact",

@@ -1,9 +1,4 @@
-"""Scale a strategy's timers by a comparison's speed-up, and refuse a speed-up that they can't follow.
-
-Polling intervals, TTLs and ``x-consumer-timeout`` are scaled. A strategy with ``retries``, ``x-max-age`` or
-``loads=api`` can't be sped up. Broker restarts, reconnect delays, CPU-bound work, custom handlers and RabbitMQ's
-default consumer timeout keep their normal speed.
-"""
+"""Scale a strategy's timers by a comparison's speed-up, and refuse a speed-up that they can't follow."""
 
 from __future__ import annotations
 

@@ -112,7 +112,7 @@ class Counts:
         published: Tasks that were published.
         waiting: Tasks that are waiting in a queue.
         in_flight: Tasks that a worker is holding.
-        done: Tasks that were finished, or that a foreign worker acknowledged.
+        done: Tasks that were finished, or acknowledged by a program whose work the lab can't see.
         dead_lettered: Tasks that were dead-lettered.
         unroutable: Tasks that the broker returned because no queue matched.
         lost: Tasks that were never finished, and that neither the broker nor any worker has.
@@ -122,7 +122,7 @@ class Counts:
         unknown: Tasks that disappeared from their queue for an unknown reason.
         done_twice: Tasks that were finished more than once. They are also counted under their current outcome.
         unpublished: Tasks whose producer stopped before publishing them.
-        problems: The reasons why these numbers may be incomplete. See ``adds_up``.
+        problems: The reasons why these numbers may be incomplete. If there are any, ``adds_up`` is False.
     """
 
     published: int

@@ -2,15 +2,6 @@
 
 The panel is either on, with a ``Workbench`` on the broker and a thread that draws it, or off, with neither. It turns on
 when a browser first shows it and at every click, and off when no browser shows it anymore.
-
-Leaving its tab or section, interrupting the kernel or closing the notebook turns it off and cleans up. Its limits are:
-
-- The picture can't be rewound. The chart trails it by up to two seconds, or ten with RabbitMQ's default statistics.
-- Restart RabbitMQ refuses while a cell in the same notebook or a race on the same page is running. A race elsewhere
-  reports the restart as a fault. After someone else's restart, the panel reconnects and shows what survived.
-- If the broker refuses non-durable queues, as RabbitMQ 4.3 does by default, the queue is durable.
-- If the user can't create a virtual host, the panel works in a uniquely named queue.
-- Tasks that vanish for an unknown reason, such as a purge, are shown as "Unaccounted for".
 """
 
 from __future__ import annotations

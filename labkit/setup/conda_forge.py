@@ -1,12 +1,4 @@
-"""Download programs from conda-forge, without root and without conda. Standard library only.
-
-The download uses the settings of other tools:
-
-- Mirror: ``mirrored_channels``, a URL in ``channels`` that ends in ``/conda-forge``, ``custom_channels`` or
-  ``channel_alias`` in ``.condarc`` or ``.mambarc``; ``CONDA_CHANNEL_ALIAS``; ``mirrors`` in pixi's ``config.toml``.
-- Proxy: ``proxy_servers`` in ``.condarc``; ``HTTPS_PROXY`` and ``NO_PROXY``; pip's ``proxy``; pixi's ``proxy-config``.
-- Certificate authority: ``ssl_verify`` in ``.condarc``; ``REQUESTS_CA_BUNDLE``; pip's ``cert``; ``SSL_CERT_FILE``.
-"""
+"""Download programs from conda-forge, without root and without conda. Standard library only."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ def write_reference(source: Path) -> None:
         (source / FOLDER / f"{module}.rst").write_text(module_page(module, modules), encoding="utf-8")
     overview = source / "docs" / "reference" / "api.md"
     link = rf"| [`\g<module>`](../../{FOLDER}/\g<module>.rst)"
-    text = public_names.MODULE_LINK.sub(link, overview.read_text(encoding="utf-8"))
+    text = public_names.MODULE_CELL.sub(link, overview.read_text(encoding="utf-8"))
     navigation = ["```{toctree}", ":hidden:", *(f"../../{FOLDER}/{module}" for module in modules), "```"]
     overview.write_text("\n".join([text, *navigation]), encoding="utf-8")
 

@@ -14,12 +14,12 @@ from sphinx.pycode import ModuleAnalyzer
 from labkit.base.paths import ROOT
 
 # The start of a row in the table of docs/reference/api.md, which is the only list of the public modules.
-MODULE_LINK = re.compile(r"^\| \[`(?P<module>labkit[\w.]*)`\]\([^)]+\)", re.MULTILINE)
+MODULE_CELL = re.compile(r"^\| `(?P<module>labkit[\w.]*)`", re.MULTILINE)
 
 
 def public_modules() -> list[str]:
     """Return the names of the public modules, in the order of docs/reference/api.md."""
-    return MODULE_LINK.findall((ROOT / "docs" / "reference" / "api.md").read_text(encoding="utf-8"))
+    return MODULE_CELL.findall((ROOT / "docs" / "reference" / "api.md").read_text(encoding="utf-8"))
 
 
 def exports(module_name: str) -> dict[str, object]:

@@ -56,7 +56,6 @@ def _collect_lab(source: Path, repository: str) -> None:
     for name in ("docs", "notebooks"):
         shutil.copytree(ROOT / name, source / name)
     for name in PAGES_OUTSIDE_DOCS:
-        (source / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, source / name)
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     (source / "index.md").write_text(home_page(readme), encoding="utf-8")

@@ -114,7 +114,7 @@ def test_with_the_defaults_one_worker_sits_on_tasks_while_the_other_is_idle(lab,
 @pytest.mark.night
 @pytest.mark.realtime
 def test_celery_matches_every_strategy_at_full_length(lab, tmp_path):
-    """Run it with ``-s`` to see the numbers in labkit/bench/README.md."""
+    """Run it with ``-s`` to see the numbers in docs/reference/measurements.md."""
     comparison = lab.compare(scenario="pool")
     for strategy, result, settings in zip(POOL.strategies, comparison, SETTINGS, strict=True):
         own = lab_attempts(result)

@@ -19,7 +19,7 @@ PATHS = st.lists(st.text("ab_-1", min_size=1, max_size=4), min_size=1, max_size=
     [
         "[a](systems.md) [b](../learning/lessons.md#hints) [c](#ports) ![d](../images/class.png)",
         "[a](../../notebooks/on_call.ipynb) [b](../../api/labkit.rst)",
-        "[a](../../SECURITY.md) [b](../../labkit/bench/README.md#workers)",
+        "[a](../../SECURITY.md) [b](../reference/measurements.md#workers)",
         "[a](https://www.rabbitmq.com/docs)",
         "`[a](../../compose.yaml)`\n```\n[a](../../compose.yaml)\n```",
     ],
@@ -38,7 +38,6 @@ def test_the_readme_is_the_home_page():
         (PAGE, "../../labkit/errors.py", "labkit/errors.py"),
         (PAGE, "../../notebooks/production/", "notebooks/production"),
         (PureWindowsPath(PAGE), "../../tests/wine/README.md#limits", "tests/wine/README.md#limits"),
-        (PurePosixPath("labkit/bench/README.md"), "costs.py", "labkit/bench/costs.py"),
         (PurePosixPath("SECURITY.md"), "compose.yaml", "compose.yaml"),
     ],
 )

@@ -5,7 +5,6 @@ import re
 from support.terminal import ROOT
 
 PAGES = {path.name: path for path in [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]}
-PAGES["bench/README.md"] = ROOT / "labkit" / "bench" / "README.md"
 
 
 def page(name):

@@ -1,12 +1,4 @@
-"""Refuse, by name, whatever would affect a real run but isn't part of the model.
-
-The model refuses faults, CPU-bound tasks, and any queue argument or worker setting that isn't in this module's
-``MODELED_`` or ``HARMLESS_`` sets. It also refuses:
-
-- ``ack=forgotten``, ``publish_first`` and ``hashing=exchange``. By default, the model hashes keys in the producer.
-- Message priorities on a quorum queue, whose ranking depends on RabbitMQ's version.
-- ``loads=api`` with quorum queues, ``ack=automatic`` or ``ack_when=before``.
-"""
+"""Refuse, by name, whatever would affect a real run but isn't part of the model."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from labkit.compare.strategy import Strategy
 from labkit.results.simulated import Seconds
 from labkit.tasks import Task
 
-# Fitted to races on a broker that collects statistics every second; see labkit/bench/README.md.
+# Fitted to races on a broker that collects statistics every second.
 # RabbitMQ's default is every five seconds.
 API_PERIOD = 1.0  # seconds between two changes of the management API's numbers
 API_LAG = 0.75  # seconds by which new numbers are already out of date
