@@ -49,6 +49,8 @@ SAVED = {
     "comparison-0.7/2-prefetch-1": ({"worker-1": 5, "worker-2": 5}, {"published": 10, "done": 10}),
     "comparison-0.7.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
     "comparison-0.7.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
+    "comparison-0.8.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
+    "comparison-0.8.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
 }
 COMPARISON = FOLDER / "comparison-format-4"
 
@@ -92,7 +94,7 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
     assert_same_numbers(before, now)
 
 
-@pytest.mark.parametrize("release", ["0.6", "0.7"])
+@pytest.mark.parametrize("release", ["0.6", "0.7", "0.8.0"])
 def test_a_comparison_of_a_release_opens_with_the_same_table(release, tmp_path):
     folder = FOLDER / f"comparison-{release}"
     results = saved_comparison.read(folder).results
@@ -118,7 +120,7 @@ def assert_same_numbers(before, now):
 
 @pytest.mark.parametrize(
     "folder",
-    [COMPARISON, FOLDER / "comparison-0.6.0", FOLDER / "comparison-0.7.0"],
+    [COMPARISON, FOLDER / "comparison-0.6.0", FOLDER / "comparison-0.7.0", FOLDER / "comparison-0.8.0"],
     ids=lambda folder: folder.name,
 )
 def test_the_settings_of_a_saved_comparison_still_produce_its_program(folder):
