@@ -1,9 +1,6 @@
 """Find out if a program acknowledges after its work or before it: compare its answers with how long the tasks take.
 
 An acknowledgement before the work proves nothing, so this also decides what the results of other trials are worth.
-
-If the program acknowledges immediately and works on another machine, the trial is inconclusive rather than failed.
-Except on Linux, the same can happen if it works in another thread or process.
 """
 
 from __future__ import annotations

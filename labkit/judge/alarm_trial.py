@@ -2,11 +2,6 @@
 
 A worker that only consumes doesn't notice. One that publishes retries or results does, and if it gives up on the
 blocked connection, it can't know what RabbitMQ will still make of it. https://www.rabbitmq.com/docs/alarms
-
-RabbitMQ may store the retry and also redeliver the original. A task that can run twice in this way causes a warning,
-but a timeout longer than ``BLOCKED_SECONDS`` goes undetected. The alarm is cleared even if the judge is interrupted.
-The trial is skipped if another judge is using the broker, or if the worker publishes nothing, so supply a failing
-task that the worker retries.
 """
 
 from __future__ import annotations

@@ -3,16 +3,6 @@
 The kernel sends SIGKILL then, exit status 137 in a container, and so does the judge: to the child process that does
 the work if there is one, and otherwise to the whole program, which it restarts as systemd or Kubernetes would.
 https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling
-
-To pass, the worker or RabbitMQ must give up on the task. A delivery limit does that, but discards the task unless
-there is a dead-letter queue::
-
-    channel.queue_declare("jobs.dead", durable=True)
-    channel.queue_declare("jobs", durable=True, arguments={
-        "x-queue-type": "quorum", "x-delivery-limit": 5,
-        "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "jobs.dead"})
-
-A crash counts against every task that the worker is holding, so use a prefetch count of 1.
 """
 
 from __future__ import annotations

@@ -1,16 +1,6 @@
 """Adapt the command of a Celery or dramatiq worker, so that several copies can run side by side with a hook.
 
-Pass the command that you use in production. It may start with ``python -m``, ``uv run`` or ``poetry run``.
-
-- Celery gets the broker's address in ``CELERY_BROKER_URL``, which overrides the app's configuration. The judge adds a
-  unique ``--hostname`` and ``--without-mingle``, and drops ``--broker``, ``--beat``, ``--detach``, ``--pidfile``,
-  ``--logfile`` and ``--statedb``.
-- A dramatiq app must read ``AMQP_URL``, ``RABBITMQ_URL``, ``BROKER_URL``, ``DRAMATIQ_BROKER_URL`` or a variable set
-  with ``--env``. If its address is hard-coded, the hook stops the worker before it connects.
-
-The task should succeed within about a second, and the hook adds the delay that a trial needs. If an argument contains
-``{seconds}``, the hook adds none, so the trials run under the real workload. Without ``--task``, the judge lists the
-app's tasks.
+docs/reference/judge-trials.md lists the changes.
 """
 
 from __future__ import annotations

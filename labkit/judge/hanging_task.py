@@ -2,11 +2,6 @@
 
 Real time limits are minutes long, and the judge can't wait for them. So it offers the worker a short one through
 TASK_TIME_LIMIT. A worker that keeps the task anyway gets only a warning, because its limit may just be longer.
-
-The offered limit is ``SHORT_LIMIT`` seconds, or higher if the user's tasks are slow. The judge also waits for a limit
-that is passed as ``--time-limit``, or that ``--task`` finds in a Celery or dramatiq app. Exiting is a valid way to give
-up, because the judge restarts the worker. The trial only fails if a good task is rejected or dead-lettered with the bad
-one.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """The findings of all trials of a program: for a terminal, for a notebook, and for the pages of a build.
 
-On GitHub, failures and warnings also become annotations on the workflow run, unless their trial is allowed to fail.
-JUnit XML marks allowed failures as skipped.
+docs/reference/judge-trials.md describes the formats.
 """
 
 from __future__ import annotations

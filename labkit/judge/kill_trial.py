@@ -1,11 +1,6 @@
 """The trial ``kill``: SIGKILL for the whole program, and then for only the child process that does the work.
 
-When memory runs out, the kernel usually kills only that child. The parent passes if it requeues the task, runs it
-again or exits. It gets a warning if it keeps holding the task, and fails if it acknowledges it. Rejecting the task
-fails if the queue is known to have no dead-letter exchange, and is a warning otherwise.
-
-If the child can't be identified, or runs in a container or on another machine, the verdict only covers killing the
-whole program.
+When memory runs out, the kernel usually kills only that child. docs/reference/judge-trials.md has the verdicts.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """The trials ``stop`` and ``deploy``: SIGTERM during a short task, and during a long one.
 
-The worker should finish its task, acknowledge it and exit. Abandoning the task causes a warning. Allowing ``stop`` to
-fail also allows ``deploy``. If a worker keeps running after the simulated SIGTERM on Windows, ``stop`` is
-inconclusive and ``deploy`` is skipped, because the same worker might exit on Linux.
+docs/reference/judge-trials.md has the verdicts.
 """
 
 from __future__ import annotations

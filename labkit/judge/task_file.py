@@ -1,10 +1,6 @@
 """Read and write a file of the user's own tasks: one message per line, or JSON that describes a message.
 
-The file is UTF-8 or UTF-16, with any line endings, and may also be a single JSON list.
-In a body, ``{number}``, ``{seconds}`` and ``{queue}`` are filled in.
-
-With fixed durations, include two or three tasks of 0.5 to 2 seconds, one of 5 seconds for ``long``, one of 12 to 120
-seconds for ``deploy``, and one that hangs for ``hang``.
+docs/reference/judge-trials.md describes the format.
 """
 
 from __future__ import annotations
@@ -50,7 +46,7 @@ def read_tasks(path: str | Path) -> list[UserTask]:
     """Return the tasks in a file. Raises UsageError, which names the line, for what cannot be used.
 
     Each line is a message, and so is each element of a JSON list. A JSON object whose keys are all in ``TASK_KEYS``
-    describes a message instead: docs/own-system/frameworks.md explains the keys.
+    describes a message instead: docs/reference/judge-trials.md explains the keys.
     """
     name = Path(path).name
     try:

@@ -1,21 +1,4 @@
-"""Choose the strategy to recommend.
-
-- By default, it's the one that meets the target with the fewest workers, or the fewest slots if there are pools.
-- With a given team, it has the shortest wait at the target's percentile. If the team is too small for every strategy,
-  the first rule applies.
-- With the focus "class" or "key", it has the shortest waits for the favored group, among those that can meet the
-  target.
-- With the focus "order", it finishes soonest among those that keep each key's tasks in order.
-- For a batch without a target, it finishes soonest.
-
-A tie goes to the strategy that is easiest to run safely: one queue before several, plain queues before special ones,
-subscribing before polling, and a small prefetch count before none. A race's verdict follows other rules, so it can
-prefer another strategy; ``--details`` then says why.
-
-A saving of less than 5% of the workers counts as a tie, as does a difference in waits of up to 10% of the target or of
-the shortest wait, whichever is longer. The tables compare teams of the same size: the given team, or else as many slots
-as the recommended strategy needs. A batch has no default target, and its default team has four workers.
-"""
+"""Choose the strategy to recommend, by the rules in docs/reference/workload-files.md."""
 
 from __future__ import annotations
 

@@ -3,10 +3,7 @@
 Two tasks may look exactly alike, so looking alike is never enough: a retry counter has to advance, or the message has
 to take a route that retries take. The further the publish is from the delivery, the more evidence it needs.
 
-Retries of Celery, dramatiq and taskiq are recognized by their task IDs. Any other retry needs the original's ID or
-body. It must also increment a counter, such as an ``x-retry-count`` header or an ``attempts`` field in JSON, or go to
-a delay queue that dead-letters back. A copy with an error header, in a queue without consumers, counts as
-dead-lettered. Celery and dramatiq hold a delayed task unacknowledged until it's due, so it counts as in flight.
+docs/own-system/tap.md lists the retries that are recognized.
 """
 
 from __future__ import annotations

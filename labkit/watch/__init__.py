@@ -7,7 +7,7 @@ Diagnosing, without a broker or a clock:
     ``readings`` turns reports into counts over time. ``balance`` and ``evidence`` measure what happened.
     The ``…_symptoms`` modules state the facts, ``causes`` lists what may explain them, and ``incidents`` and
     ``diagnosis`` put them together. ``findings`` keeps them from flickering, and ``queue_watch`` holds all this for
-    one queue. When you change a threshold, update ``docs/own-system/loads.md``.
+    one queue. When you change a threshold, update ``docs/reference/findings.md``.
 Showing:
     ``summary`` has the words for ``screen``, ``notebook_view`` and ``report_files``. There are also ``chart``,
     ``sample_file``, and ``metrics`` with ``metrics_findings``.

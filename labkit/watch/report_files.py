@@ -1,7 +1,6 @@
 """Write a watch as JSON, and save it as a page and as charts.
 
-The JSON has each queue's ``state``, ``verdict``, ``balance``, ``uneven_load``, ``findings`` and ``workers``. The page,
-``report.html``, is a single file with a chart of all queues, the findings, the balance, and the urgent queues' charts.
+docs/reference/findings.md describes the fields and the files.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Recognize row numbers and IDs by their values, so that they aren't taken for times in any language.
 
-Whole numbers count as arrival times only if their header names a time or a unit, or if they are Unix timestamps.
-Without a header, sorted numbers also count if some repeat, or if they start at 0 and are usually more than 10 apart. To
-use any other column, name it ``arrived`` or pass ``--arrival`` (``--arrival "column 1"`` without a header).
+docs/reference/workload-files.md has the rule.
 """
 
 from __future__ import annotations
