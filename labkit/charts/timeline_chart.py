@@ -59,6 +59,14 @@ LEGIBLE_LANE_SCALE = 0.8
 MOST_HIGH_ROWS = 16  # workers; with more of them parallel tasks make no row higher
 MAX_TALL_POOL_LANES = 24  # of all pools together; the same applies beyond this
 SHORTEST_AXIS = 0.001  # seconds
+AXIS_STRETCH = 1.02  # the length of the time axis, relative to the longest run
+EDGE_SHARE = 0.1  # of the time axis; a label that is centered this close to an end could stick out
+HEADING_MARGIN = (
+    0.8  # inches of the chart's width that a heading can't use, in addition to the workers' names
+)
+HEADING_PAD = 6  # points between a panel and its heading
+HEADING_PAD_WITH_OUTAGE = 28  # points, which leaves room for the outage's label
+ROUNDING_ERROR = 1e-6  # inches
 HISTORIES_IN_REAL_TIME = '<div style="margin-left:22px; font-size:14px">The histories show real time.</div>'
 
 
@@ -109,97 +117,193 @@ def timeline(
     return render(draw, runs=count, compact=compact, ax=ax, title=title, figsize=figsize)
 
 
-def _draw(given: list[ChartInput], target: Target) -> Surface:
-    histories = [run.history for run in given]
-    if not any(each.rows or each.downtimes for each in histories):
-        elsewhere = " ".join(text for each in histories for text in timeline_text.unobserved(each))
-        if warnings := " ".join(text for each in histories for text in timeline_text.warnings(each)):
-            return target.empty("The record of this run is incomplete", f"{elsewhere} {warnings}".lstrip())
-        title = "Only consumers outside the lab took part" if elsewhere else "Nothing has happened yet"
-        return target.empty(
-            title, elsewhere or "No worker was connected and no task was started in this run."
-        )
-    titles = [timeline_text.title(each, brief=len(histories) > 1) for each in histories]
-    heads = [""]
-    sentences = [timeline_text.sentence(each) for each in histories]
-    if len(histories) > 1:
-        heads = run_names(given) if target.axes else with_names(given, titles)
-        sentences = with_names(given, sentences)
-        titles = [_title_of_several(run_names(given), histories)]
-    chart = target.surface(titles[0], " ".join(sentences))
-    time_scale = TimeScale(run.facts for run in given)
-    chart.caveat(time_scale.note)
-    if target.axes or target.format.title is not None:
-        chart.footnote(_caveats(given, with_row_notes=bool(target.axes)))
-    squeezed = sum(len(each.rows) for each in histories) > MOST_HIGH_ROWS
-    squeezed = squeezed or sum(map(_pool_lanes, histories)) > MAX_TALL_POOL_LANES
-    rows, heights = zip(*(worker_rows(each, squeezed) for each in histories), strict=True)
-    scale = min(1.0, max(LEAST_SCALE, ALL_ROWS / sum(heights)))
-    end = max(SHORTEST_AXIS, *(each.end for each in histories)) * 1.02
-    panels = chart.panels(len(histories), height_ratios=heights)
-    if isinstance(chart, CallerAxes):
-        chart.require_own_rows(are_alike=all(places == rows[0] for places in rows))
-    name_width = min(NAME_WIDTH, chart.width / 3)
-    for panel, each, head, places, height in zip(panels, histories, heads, rows, heights, strict=True):
-        panel.set(xlim=(0, end), ylim=(height, 0))
-        names = _name_rows(panel, places, scale, name_width)
-        for start, stop in each.downtimes:
-            middle = (start + stop) / 2
-            side = "left" if middle < 0.1 * end else "right" if middle > 0.9 * end else "center"
-            panel.write(
-                middle,
-                0,
-                f"broker down for {each.facts.time_text(stop - start)}",
-                up=0.15,
-                ha=side,
-                weight="bold",
-                color=GREY,
-            )
-        room = chart.width - 0.8 - max(map(width_of, names), default=0.0)
-        panel.head(head, room, pad=28 if each.downtimes else 6)
-        time_scale.set_ticks(panel, end)
-        if not target.axes:
-            panel.tick_params(labelbottom=panel is panels[-1])
+class _RowLayout:
+    """The place of each worker's row, for all the runs in a chart.
+
+    Attributes:
+        rows: Each run's rows, by worker name.
+        heights: The height of each run's rows at full size, in inches.
+        scale: The share of their full size at which the rows are drawn, unless the chart has to shrink further.
+    """
+
+    def __init__(self, histories: Sequence[RunHistory]) -> None:
+        row_count = sum(len(history.rows) for history in histories)
+        squeezed = row_count > MOST_HIGH_ROWS or sum(map(_pool_lanes, histories)) > MAX_TALL_POOL_LANES
+        self.rows: list[dict[str, WorkerRow]] = []
+        self.heights: list[float] = []
+        for history in histories:
+            rows, height = worker_rows(history, squeezed)
+            self.rows.append(rows)
+            self.heights.append(height)
+        self.scale = min(1.0, max(LEAST_SCALE, ALL_ROWS / sum(self.heights)))
+
+
+def _draw(runs: list[ChartInput], target: Target) -> Surface:
+    """Draw a panel for each run. The text around the panels comes first, because the bars get the room it leaves."""
+    histories = [run.history for run in runs]
+    if not any(history.rows or history.downtimes for history in histories):
+        return _empty_chart(histories, target)
+    time_scale = TimeScale(run.facts for run in runs)
+    axis_end = max(SHORTEST_AXIS, *(history.end for history in histories)) * AXIS_STRETCH
+    layout = _RowLayout(histories)
+
+    chart = _titled_chart(runs, target, time_scale)
+    panels = _add_panels(chart, layout, axis_end)
+    _label_panels(chart, panels, runs, layout, target)
+    _label_time_axes(panels, time_scale, axis_end, target)
     if not target.compact:
-        for panel in panels if target.axes else panels[-1:]:
-            panel.foot(SHORT_TIME_LABEL if target.axes else TIME_LABEL)
-        chart.footnote(pooling_note(histories, end))
-    key = _key(histories)
-    if target.axes and not key:
-        key = [STYLES["finished"]]
-    chart.key(key)
-    has_lanes = any(len(place.lanes) > 1 for places in rows for place in places.values())
-    legible_scale = LEGIBLE_LANE_SCALE if has_lanes else LEGIBLE_SCALE
-    if target.format.figsize:
-        legible_scale *= scale
-    chart.arrange(sum(heights) * scale, min_height=sum(heights) * legible_scale)
-    drawn = [TimelineRows(*each) for each in zip(panels, histories, rows, strict=True)]
-    for one in drawn:
-        one.draw(with_row_notes=not target.axes)
+        chart.footnote(pooling_note(histories, axis_end))
+    _add_key(chart, histories, target)
+    _arrange(chart, layout, target)
+
+    timelines = []
+    for panel, history, rows in zip(panels, histories, layout.rows, strict=True):
+        timelines.append(TimelineRows(panel, history, rows))
+    for run_timeline in timelines:
+        run_timeline.draw(with_row_notes=not target.axes)
         if target.axes or target.format.figsize:
-            # Only now is it known how many labels have room.
-            _name_rows(one.panel, one.rows, one.scale * LOWEST_ROW / LOWEST_BAR, name_width)
-            time_scale.set_ticks(one.panel, end, width=one.panel.inches[0])
-    if isinstance(chart, CallerAxes):
-        return chart
-    chart.below = task_popups([(one.history.ledger, one.spots()) for one in drawn])
-    if chart.below and time_scale.note:
-        chart.below += HISTORIES_IN_REAL_TIME
-    chart.playable_runs = given
+            _refit_labels(chart, run_timeline, time_scale, axis_end)
+    if isinstance(chart, Chart):
+        _add_task_popups(chart, timelines, time_scale)
+        chart.playable_runs = runs
     return chart
 
 
-def _name_rows(panel: Panel, rows: dict[str, WorkerRow], scale: float, width: float) -> list[str]:
-    """Name the rows that have room for a name, and return the labels."""
-    names = names_in(list(rows), width)
-    last = -LOWEST_ROW
+def _empty_chart(histories: Sequence[RunHistory], target: Target) -> Surface:
+    """Return a chart that only says why there is nothing to draw."""
+    unobserved = " ".join(text for history in histories for text in timeline_text.unobserved(history))
+    warnings = " ".join(text for history in histories for text in timeline_text.warnings(history))
+    if warnings:
+        return target.empty("The record of this run is incomplete", f"{unobserved} {warnings}".lstrip())
+    if unobserved:
+        return target.empty("Only consumers outside the lab took part", unobserved)
+    return target.empty(
+        "Nothing has happened yet", "No worker was connected and no task was started in this run."
+    )
+
+
+def _titled_chart(runs: Sequence[ChartInput], target: Target, time_scale: TimeScale) -> Surface:
+    """Return a chart with its title, description and caveats, but no panels yet."""
+    histories = [run.history for run in runs]
+    sentences = [timeline_text.sentence(history) for history in histories]
+    if len(runs) == 1:
+        title = timeline_text.title(histories[0], brief=False)
+    else:
+        title = _title_of_several(run_names(runs), histories)
+        sentences = with_names(runs, sentences)
+    chart = target.surface(title, " ".join(sentences))
+    chart.caveat(time_scale.note)
+    if target.axes or target.format.title is not None:
+        chart.footnote(_caveats(runs, with_row_notes=bool(target.axes)))
+    return chart
+
+
+def _add_panels(chart: Surface, layout: _RowLayout, axis_end: float) -> list[Panel]:
+    """Add and return a panel for each run, with seconds from left to right and inches of rows from the top down."""
+    panels = chart.panels(len(layout.rows), height_ratios=layout.heights)
+    if isinstance(chart, CallerAxes):
+        chart.require_own_rows(are_alike=all(rows == layout.rows[0] for rows in layout.rows))
+    for panel, height in zip(panels, layout.heights, strict=True):
+        panel.set(xlim=(0, axis_end), ylim=(height, 0))
+    return panels
+
+
+def _label_panels(
+    chart: Surface, panels: Sequence[Panel], runs: Sequence[ChartInput], layout: _RowLayout, target: Target
+) -> None:
+    """Write the workers' names to the left of each panel, and the run's outages and heading above it."""
+    for panel, run, rows, heading in zip(panels, runs, layout.rows, _headings(runs, target), strict=True):
+        names = _name_rows(chart, panel, rows, layout.scale)
+        _label_outages(panel, run.history)
+        heading_width = chart.width - HEADING_MARGIN - max(map(width_of, names), default=0.0)
+        pad = HEADING_PAD_WITH_OUTAGE if run.history.downtimes else HEADING_PAD
+        panel.head(heading, heading_width, pad=pad)
+
+
+def _headings(runs: Sequence[ChartInput], target: Target) -> list[str]:
+    """Return the heading of each run's panel. A single run doesn't need one."""
+    if len(runs) == 1:
+        return [""]
+    if target.axes:
+        return run_names(runs)
+    return with_names(runs, [timeline_text.title(run.history, brief=True) for run in runs])
+
+
+def _name_rows(chart: Surface, panel: Panel, rows: dict[str, WorkerRow], scale: float) -> list[str]:
+    """Label the rows and return the labels. A label stays empty if it would overlap the one above it."""
+    names = names_in(list(rows), min(NAME_WIDTH, chart.width / 3))
+    previous_position = -LOWEST_ROW
     for number, row in enumerate(rows.values()):
-        if row.middle * scale - last < LOWEST_ROW - 1e-6:
+        position = row.middle * scale
+        if position - previous_position < LOWEST_ROW - ROUNDING_ERROR:
             names[number] = ""
         else:
-            last = row.middle * scale
+            previous_position = position
     panel.name_rows([row.middle for row in rows.values()], names)
     return names
+
+
+def _label_outages(panel: Panel, history: RunHistory) -> None:
+    """Write the length of each outage above it. Near either end of the axis, the text extends inward."""
+    axis_end = panel.get_xlim()[1]
+    for start, stop in history.downtimes:
+        middle = (start + stop) / 2
+        if middle < EDGE_SHARE * axis_end:
+            alignment = "left"
+        elif middle > (1 - EDGE_SHARE) * axis_end:
+            alignment = "right"
+        else:
+            alignment = "center"
+        label = f"broker down for {history.facts.time_text(stop - start)}"
+        panel.write(middle, 0, label, up=0.15, ha=alignment, weight="bold", color=GREY)
+
+
+def _label_time_axes(panels: Sequence[Panel], time_scale: TimeScale, axis_end: float, target: Target) -> None:
+    """Set the ticks, and label the bottom panel, or all of the caller's axes, since those may not be stacked."""
+    for panel in panels:
+        time_scale.set_ticks(panel, axis_end)
+        if not target.axes:
+            panel.tick_params(labelbottom=panel is panels[-1])
+    if target.compact:
+        return
+    if target.axes:
+        for panel in panels:
+            panel.foot(SHORT_TIME_LABEL)
+    else:
+        panels[-1].foot(TIME_LABEL)
+
+
+def _add_key(chart: Surface, histories: Sequence[RunHistory], target: Target) -> None:
+    """Add the key. The caller's axes get one even if all the bars are alike."""
+    entries = _key(histories)
+    if target.axes and not entries:
+        entries = [STYLES["finished"]]
+    chart.key(entries)
+
+
+def _arrange(chart: Surface, layout: _RowLayout, target: Target) -> None:
+    """Give the panels their final size, and limit how far their rows may shrink."""
+    has_lanes = any(len(row.lanes) > 1 for rows in layout.rows for row in rows.values())
+    min_scale = LEGIBLE_LANE_SCALE if has_lanes else LEGIBLE_SCALE
+    if target.format.figsize:
+        min_scale *= layout.scale
+    full_height = sum(layout.heights)
+    chart.arrange(full_height * layout.scale, min_height=full_height * min_scale)
+
+
+def _refit_labels(chart: Surface, run_timeline: TimelineRows, time_scale: TimeScale, axis_end: float) -> None:
+    """Choose the names and ticks again, now that it's known how much room the caller's size leaves for them."""
+    panel = run_timeline.panel
+    _name_rows(chart, panel, run_timeline.rows, run_timeline.scale * LOWEST_ROW / LOWEST_BAR)
+    time_scale.set_ticks(panel, axis_end, width=panel.inches[0])
+
+
+def _add_task_popups(chart: Chart, timelines: Sequence[TimelineRows], time_scale: TimeScale) -> None:
+    """Add the HTML that shows the history of each bar's task in a notebook."""
+    spots = [(run_timeline.history.ledger, run_timeline.spots()) for run_timeline in timelines]
+    chart.below = task_popups(spots)
+    if chart.below and time_scale.note:
+        chart.below += HISTORIES_IN_REAL_TIME
 
 
 def _caveats(runs: Sequence[ChartInput], with_row_notes: bool) -> str:
