@@ -44,9 +44,17 @@ class Question:
     picture: Callable[[], object] | None = None
 
     def __post_init__(self) -> None:
-        if self.right not in self.options or not {*(self.wrong or ())} <= {*self.options} - {self.right}:
+        if not self._answers_match_options():
             what = f"The answers given for {self.text!r} don't match its options."
             raise UsageError(what, do="Spell each answer exactly as it appears in the options.")
+
+    def _answers_match_options(self) -> bool:
+        if self.right not in self.options:
+            return False
+        if not self.wrong:
+            return True
+        wrong_options = [option for option in self.options if option != self.right]
+        return all(answer in wrong_options for answer in self.wrong)
 
     def judge(self, answer: str) -> tuple[bool, str]:
         """Return whether the answer is correct, and the feedback to show for it."""
