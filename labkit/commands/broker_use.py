@@ -1,7 +1,12 @@
-"""Let RabbitMQ run until the last command that needs it has ended, unless the user has started it.
+"""Stop an automatically started broker when the last command that uses it exits.
 
-Each command that needs a broker which such a command has started has a file in the state folder. `labkit broker start`
-deletes them: then the broker keeps running.
+Commands in several terminals can share a broker. To keep track of them, the broker has a folder in the lab's state
+directory, with one file per command, named after its process ID. ``register`` creates the file. ``release`` deletes it,
+and stops the broker unless another registered command is still running.
+
+A broker that the user started on purpose has no such folder, so it's never stopped automatically.
+``labkit broker start`` and ``labkit editor`` call ``forget`` to delete the folder, which keeps the broker running even
+if another command started it first.
 """
 
 from __future__ import annotations
@@ -24,7 +29,12 @@ if TYPE_CHECKING:
 
 
 def register(broker: Broker) -> bool:
-    """Note that this process needs the broker. Return False if that runs anyway, because the user has started it."""
+    """Record that this process uses the broker. Call this before starting the broker.
+
+    Returns:
+        True if the caller must call ``release`` when it's done. False if nothing was recorded, because the user
+        started the broker or the lab can't stop it.
+    """
     folder = _folder(broker)
     if not broker.can_restart or (broker.running() and not folder.exists()):
         return False
@@ -33,7 +43,7 @@ def register(broker: Broker) -> bool:
 
 
 def release(broker: Broker, on_progress: Callable[[str], object] = say_if_possible) -> None:
-    """Stop the broker if no other command needs it any more."""
+    """Unregister this process, and stop the broker if no other command is using it."""
     folder = _folder(broker)
     try:
         (folder / str(os.getpid())).unlink()
@@ -47,7 +57,7 @@ def release(broker: Broker, on_progress: Callable[[str], object] = say_if_possib
 
 
 def forget(broker: Broker) -> None:
-    """Let the broker run, whoever has started it and whatever ends."""
+    """Unregister all commands, so that the broker keeps running after they exit."""
     with ignoring(OSError):
         shutil.rmtree(_folder(broker))
 
