@@ -35,8 +35,19 @@ BUSY_OVERRUN_SECONDS = 0.003
 class RunFacts:
     """What happened in one run, as numbers. Each fact is computed from the record when it is first needed.
 
-    ``Run.facts`` returns one. Times are in seconds on the clock, and count from ``start``. To show a time in the
-    workload's own units, which differ after a speed-up, use ``time_text``.
+    ``Run.facts`` returns one. All times and durations are in real seconds. To show them in the workload's own units,
+    which differ after a speed-up, use ``time_text``.
+
+    A time counts from one of three origins:
+
+    - **The creation of the ledger** ("the ledger's time"): ``first_task``, ``start``, ``all_done_at``, ``finishes``,
+      ``skips``, ``interventions``, ``records`` and ``ledger`` itself.
+    - **The first task** (``first_task``): ``faults``, ``arrivals`` and ``makespan``.
+    - **The start** (``start``), when there was first both a task and a worker: ``attempts``, ``first_attempts``,
+      ``times``, ``times_without_overhead``, ``connections``, ``outages``, ``disruptions``, and the arguments of
+      ``redelivered_since`` and ``busy_share``. A worker that connected earlier has a negative connection time.
+
+    The last two origins differ if tasks were published before any worker had connected.
 
     Attributes:
         ledger: The record that the facts come from. It ends before the lab's cleanup.
@@ -423,7 +434,11 @@ class RunFacts:
 
     @cached_property
     def plan(self) -> PlannedTimes:
-        """How long everything would have taken if the computer and the broker needed no time of their own."""
+        """How long everything would have taken if the computer and the broker needed no time of their own.
+
+        Its disruptions count from ``start``. Its arrivals count from the first task, unless the pace is unknown or the
+        run lost its broker. In those cases, they are ``times.ready``, which counts from ``start``.
+        """
         conditions = self.conditions
         changed_speed = {fault.worker for fault in self.faults if speed_factor(fault.kind) != 1}
         follows_schedule = conditions.seconds_per_dot and not (self.outages or self.lost_broker)
