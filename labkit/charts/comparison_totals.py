@@ -52,9 +52,9 @@ class _Grid(NamedTuple):
         return self.panels[0].inches[1] / len(self.lanes) >= TEXT_LINE - 0.02
 
 
-def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: str = "") -> Chart:
+def comparison_totals(comparison: Comparison, *, compact: bool = False) -> Chart:
     """Draw how many tasks were delivered to each worker, by the management API's count if that is complete."""
-    chart: Chart = render(partial(draw_totals, comparison, caveat), compact=compact)
+    chart: Chart = render(partial(draw_totals, comparison, ""), compact=compact)
     return chart
 
 

@@ -63,11 +63,9 @@ class TimeScale:
         if any(run.simulated for run in conditions):
             self.note = f"{SIMULATED_NOTE} {self.note}".rstrip()
 
-    def set_ticks(
-        self, panel: Axes, end: float, max_ticks: int = MAX_TICKS, zero: str = "", width: float = math.inf
-    ) -> None:
-        """Put round ticks on an axis of ``end`` real seconds and ``width`` inches. ``zero`` is the first label."""
-        ticks = self._ticks(end, max_ticks, zero)
+    def set_ticks(self, panel: Axes, end: float, width: float = math.inf) -> None:
+        """Put round ticks on an axis of ``end`` real seconds and ``width`` inches."""
+        ticks = self._ticks(end, MAX_TICKS, zero="")
         while len(ticks) > 2 and list(ticks)[1] / end * width < 1.2 * max(map(width_of, ticks.values())):
             ticks = dict(list(ticks.items())[::2])
         panel.set_xticks(list(ticks), ticks.values())

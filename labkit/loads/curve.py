@@ -69,11 +69,6 @@ class Curve:
         """The highest number that was reported; 0 if there is none."""
         return max((value for value in self.values if value is not None), default=0)
 
-    @property
-    def peak_is_known(self) -> bool:
-        """True if the API saw the worker hold something, or proves that it held nothing."""
-        return self.peak > 0 or self.real_peak.at_most == 0
-
     @cached_property
     def steps(self) -> list[Step]:
         """The periods with a known value, in order."""

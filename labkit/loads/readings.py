@@ -38,13 +38,11 @@ class Reading(NamedTuple):
         value: What it held, or None if the API doesn't say.
         ceiling: The most that it can have held since the previous reading, or None if nothing limits it.
         received: How many messages it received for manual acknowledgement since the previous reading.
-        is_counted: True if the value is known to be as fresh as the counters.
     """
 
     value: int | None
     ceiling: int | None
     received: int
-    is_counted: bool
 
 
 def readings(times: Sequence[float], loads: Sequence[Load], before: Load, lag: Lag) -> list[Reading]:
@@ -80,7 +78,7 @@ def readings(times: Sequence[float], loads: Sequence[Load], before: Load, lag: L
         held = max(value or 0, (found[-1].value or 0) if found else 0)
         # A load that the counted deliveries don't explain shows that the counters are no limit.
         ceiling = start + received if held <= start + received else None
-        found.append(Reading(value, limited(ceiling, load, held), received, is_counted))
+        found.append(Reading(value, limited(ceiling, load, held), received))
         previous = load
         previous_bound = bound
     return found

@@ -33,7 +33,6 @@ class LoadSeries:
     Attributes:
         lag: How old the API's numbers can be.
         samples: The sample at each of the ``times``.
-        is_counted: True if every worker's curve is as fresh as the API's counters.
         handover: The tasks that were redelivered because workers disconnected, if there were any.
         queues: Each queue with its consumers. If the run didn't record them, this and the next three are empty.
         own: By worker, the ready messages that were waiting for it alone.
@@ -58,7 +57,6 @@ class LoadSeries:
         # Runs from earlier releases only have the number of ready messages that the lab asked for over AMQP.
         self.ready_from_api = loads.statistics_age is not None
         self.ready = self._ready_curve(self.samples)
-        self.is_counted = True
         self.handover = None if scrolls else find_handover(loads)  # its totals would span many disconnects
         self._first_counted = self._first_counted_delivery(self.samples)
         self._totals_are_complete = (
@@ -156,8 +154,6 @@ class LoadSeries:
             for index, (reading, load) in enumerate(zip(found, shown, strict=True))
         ]
         values = self._after_warm_up([reading and reading.value for reading in found], is_fresh)
-        if any(reading and reading.value is not None and not reading.is_counted for reading in found):
-            self.is_counted = False
         gone_at = self._gone_at(shown)
         real_peak = self._real_peak(name, shown, found, is_gone=gone_at is not None)
         requeued = self.handover.requeued.get(name, 0) if self.handover else 0

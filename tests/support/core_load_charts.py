@@ -15,6 +15,11 @@ MAX_HATCHED = 0.15
 TRANSIT = 1.0  # seconds
 
 
+def peak_is_known(curve):
+    """Return True if the API saw the worker hold something, or proves that it held nothing."""
+    return curve.peak > 0 or curve.real_peak.at_most == 0
+
+
 def check_load_chart(number, client, folder, machine):
     """Check the runs in a kernel that has just drawn the lesson's load chart. ``machine`` has watched their load."""
     names, seconds = CHARTED[number]
@@ -25,7 +30,7 @@ def check_load_chart(number, client, folder, machine):
     assert [contradictions(run, TRANSIT)[0] for run in runs] == [[]] * len(runs)
     axis = max(course.duration for course in series)
     assert axis >= seconds
-    peaks_are_known = all(curve.peak_is_known for course in series for curve in course.workers.values())
+    peaks_are_known = all(peak_is_known(curve) for course in series for curve in course.workers.values())
     hatched = sum(course.unknown_share * course.duration for course in series) / (axis * len(series))
     if not peaks_are_known or hatched > MAX_HATCHED:
         assert machine.busy, (hatched, peaks_are_known)  # a busy broker collects its statistics late
