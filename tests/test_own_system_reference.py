@@ -32,7 +32,8 @@ from labkit.judge import (
 )
 from labkit.plan import broker_check, plan, recommendation, strategy_check, stretch, worker_counts
 from labkit.results import measures
-from labkit.site.own_system_tables import COLUMN_ROWS, column_names
+from labkit.tasks.reading.attributes import USUAL_NAMES
+from labkit.tasks.reading.column_names import NAMES, Role
 from labkit.watch import diagnosis, flow_symptoms, loss_symptoms, report_files, setting_symptoms, windows
 from labkit.watch.findings import Problem
 from labkit.watch.sample_file import SAMPLE_FILE
@@ -160,7 +161,17 @@ def test_the_typical_verdicts_are_those_that_the_nightly_tests_expect():
 
 
 def test_every_listed_column_name_matches_the_pattern_that_it_stands_for():
-    for row, (_, _, patterns) in zip(column_names()[1:], COLUMN_ROWS, strict=True):
+    patterns_of_rows = [
+        NAMES[Role.ENQUEUED] + NAMES[Role.CREATED],
+        NAMES[Role.SENT] + NAMES[Role.RECEIVED],
+        NAMES[Role.DUE] + NAMES[Role.RUN_AT],
+        NAMES[Role.RUNTIME],
+        NAMES[Role.DURATION],
+        NAMES[Role.START],
+        NAMES[Role.END] + NAMES[Role.FAILED],
+        *(USUAL_NAMES[name] for name in ("key", "task_class", "priority")),
+    ]
+    for row, patterns in zip(table(page(PLAN), "Purpose"), patterns_of_rows, strict=True):
         for name, pattern in zip(code_in(row[2]), patterns, strict=True):
             choices = [part.split(", ") for part in re.split("[{}]", name)]
             for words in itertools.product(*choices):

@@ -11,11 +11,13 @@ from pathlib import Path
 from typing import Any
 
 from labkit import Strategy
+from labkit.alerts import RULES
 from labkit.clients.connection_classes import _REPLACEMENTS
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import STRATEGIES, catalog
 from labkit.ledger.events import Counts
 from labkit.results.strategy_result import Result
+from labkit.tasks.reading.attributes import PRIORITY_WORDS
 from labkit.tasks.workloads import WORKLOADS
 
 Rows = list[list[str]]  # of Markdown, starting with the header
@@ -97,6 +99,26 @@ def pika_calls() -> Rows:
     return [["Instead of", "Do this"], *rows]
 
 
+def priority_words() -> Rows:
+    """Return the words that stand for each priority, the highest first."""
+    rows = [["Priority", "Words"]]
+    for priority in sorted(set(PRIORITY_WORDS.values()), reverse=True):
+        words = [f"`{word}`" for word, level in PRIORITY_WORDS.items() if level == priority]
+        rows.append([str(priority), ", ".join(words)])
+    return rows
+
+
+def alert_rules() -> Rows:
+    """Return the built-in alert rules with their default times."""
+    rows = [["Alert", "Condition", "Scope", "Window", "Hold time"]]
+    for rule in RULES:
+        scope = "Queue" if rule.per_queue else "Broker"
+        # A rule about current values has a default window too, but doesn't use it.
+        window = f"{rule.over:g} s" if f"[{rule.over}s]" in rule.promql else "–"
+        rows.append([f"`{rule.name}`", rule.sentence, scope, window, f"{rule.for_:g} s"])
+    return rows
+
+
 TABLES: dict[str, Callable[[], Rows]] = {
     "strategy-settings": strategy_settings,
     "special-settings": special_settings,
@@ -105,6 +127,8 @@ TABLES: dict[str, Callable[[], Rows]] = {
     "counts": lambda: attribute_rows("Count", Counts),
     "result": result_attributes,
     "pika-calls": pika_calls,
+    "priority-words": priority_words,
+    "alert-rules": alert_rules,
 }
 
 

@@ -1,18 +1,4 @@
-"""``timeline``: show which worker worked on what, and when, with a row for each worker and a bar for each task.
-
-A tap can't see a program's work, so its row depends on how the program consumes:
-
-- A solid bar is a task of a single consumer with manual acks and a prefetch count of 1.
-- A pale bar is a delivery that the program held. With a larger prefetch count or several consumers, the tap can't
-  tell how many tasks are in progress unless it's given ``--concurrency``.
-- A crosshatched base, "never acknowledged", means that the program exited and the task went back to the queue.
-- An empty, dashed bar, "unknown", lasts from a lost connection until the program reconnects. The program may still be
-  processing its buffered tasks, which may therefore run twice.
-- A tick mark is a delivery with auto-ack.
-- A red line marks where the broker closed a channel or connection, with the error code and reason.
-
-If a program acknowledges before it works, a note says that the bars may not show the actual work.
-"""
+"""``timeline``: show which worker worked on what, and when, with a row for each worker and a bar for each task."""
 
 from __future__ import annotations
 
