@@ -68,7 +68,7 @@ def incomparability(results: Sequence[Result]) -> Doubt | None:
         return Doubt("outage", results)
     for fault, victims in faults_with_victims(results):
         spared = [result for result in results if not result.is_among(victims)]
-        if any(result.makespan > fault.after + STILL_GOING for result in spared):
+        if any(result.facts.makespan > fault.after + STILL_GOING for result in spared):
             return Doubt("faults", results)
     complete = [result for result in results if result.complete and result.total]
     if len(set(map(_workload, complete))) > 1:

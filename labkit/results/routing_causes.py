@@ -37,7 +37,7 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> str:
 def late_workers(facts: RunFacts) -> list[str]:
     """Return the workers that joined after the last task had been published, and finished nothing."""
     idle = [newcomer.name for newcomer in activity.newcomers(facts) if not newcomer.finished]
-    last_published = max(facts.arrivals.values())
+    last_published = max(facts.arrivals.values()) - facts.head_start
     return [name for name in idle if facts.connections[name].connected[0][0] > last_published]
 
 

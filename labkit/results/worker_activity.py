@@ -92,11 +92,13 @@ def task_wait(facts: RunFacts, task_id: str) -> TaskWait:
 
 def newcomers(facts: RunFacts) -> list[Newcomer]:
     """Return the workers that were added during the run."""
-    joins = [fault.after for fault in facts.faults if fault.kind == "join"]
+    joins = [fault for fault in facts.faults if fault.kind == "join"]
+    named = {fault.worker for fault in joins}
     added = []
     for name, times in facts.connections.items() if joins else ():
         joined = times.connected[0][0] if times.connected else 0.0
-        if joined > max(0.0, joins[0] - FAULT_TIME_ROUNDING):
+        # The time alone misses a newcomer if the tasks were published before the first worker connected.
+        if name in named or joined > max(0.0, joins[0].after - FAULT_TIME_ROUNDING):
             delivered = {attempt.task_id for attempt in facts.attempts if attempt.delivered < joined}
             queued = sum(
                 ready <= joined and task_id not in delivered for task_id, ready in facts.times.ready.items()

@@ -12,7 +12,9 @@ from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
 from labkit.results import Comparison, failure_causes, timing_causes
+from labkit.results.doubts import incomparability
 from labkit.results.measures import FINISH_MEAN, LONGEST_WAIT, TOTAL_TIME
+from labkit.results.routing_causes import late_workers
 from labkit.results.run_history import history_of
 
 pytestmark = pytest.mark.quick
@@ -228,3 +230,18 @@ def test_the_focus_on_finishing_prefers_fewer_but_faster_workers():
 def test_a_few_tiny_tasks_do_not_discredit_a_comparison(short, is_warned):
     result = simulated("a", workload(*[0.001] * short, *[1.0] * (8 - short)), 1, speeds=[1])
     assert ("this machine" in Comparison((result,)).text) is is_warned
+
+
+def test_a_fault_in_only_one_run_is_noticed_if_the_workers_started_late():
+    def result(name, *faults):
+        return scripted(name, workload(2.0), [(1, "Ada", 2, 2, 4)], late={"Ada": 2}, faults=list(faults))
+
+    doubt = incomparability([result("hit", fault("slow down", "Ada", 2.5)), result("spared")])
+    assert doubt.reason == "faults"
+
+
+def test_a_newcomer_is_noticed_if_the_other_workers_started_late():
+    tasks = workload(1.0, {"cost": 1.0, "delay": 1.5})
+    attempts = [(1, "Ada", 1, 1, 2), (2, "Ada", 1.5, 2, 3)]
+    result = scripted("a", tasks, attempts, late={"Ada": 1, "Ben": 2}, faults=[fault("join", "Ben", 2)])
+    assert late_workers(result.facts) == ["Ben"]
