@@ -47,9 +47,7 @@ MAX_TALL_POOL_LANES = 24  # of all pools together; the same applies beyond this
 SHORTEST_AXIS = 0.001  # seconds
 AXIS_STRETCH = 1.02  # the length of the time axis, relative to the longest run
 EDGE_SHARE = 0.1  # of the time axis; a label that is centered this close to an end could stick out
-HEADING_MARGIN = (
-    0.8  # inches of the chart's width that a heading can't use, in addition to the workers' names
-)
+HEADING_MARGIN = 0.8  # inches that a heading can't use, in addition to the workers' names
 HEADING_PAD = 6  # points between a panel and its heading
 HEADING_PAD_WITH_OUTAGE = 28  # points, which leaves room for the outage's label
 ROUNDING_ERROR = 1e-6  # inches

@@ -1,6 +1,6 @@
 """Create or check a course: a folder of notebooks that you adapt and hand out.
 
-This makes your version of each lesson the original, so that only your students' edits count as changes. It then runs
+The check first records your version of each lesson, so that only your students' edits count as changes. It then runs
 the lessons, and reports what a student would trip over. Your cells and outputs are never changed.
 See docs/teaching/courses.md.
 """

@@ -26,7 +26,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = arguments.add_option
     queue = "a queue to watch; can be repeated, and * matches any characters (default: every queue)"
     add(parser, "--queue NAME", queue, arguments.name, action="append")
-    vhost = "the virtual host (default: all; with --queue, / or, without --url, the one in LABKIT_AMQP_URL)"
+    vhost = (
+        "the virtual host to watch (default: all of them). With --queue, the default is a single virtual host:"
+        " the one in LABKIT_AMQP_URL, or / if that isn't set or you pass --url"
+    )
     add(parser, "--vhost V", vhost, arguments.name)
     add(parser, "--seconds S", "how long to watch (default: until Ctrl-C)", arguments.duration)
     save = "save the report (HTML), the chart (PNG and SVG) and the samples (CSV) in this folder"

@@ -3,14 +3,7 @@
 A tap says which task each delivery is, and a probe says what the program does with it. The probe writes each report
 before the traffic that follows from it, so reading the reports just before recording an answer keeps the two in order.
 
-A task is processed when its callback returns, or sends an ack that only logging follows. It has failed if the
-callback raises an exception, rejects the message, or acknowledges it while handling an exception. An ack is early if
-it comes first, or if the callback then runs for another 90 ms and a quarter as long as before. If a callback that
-normally takes a while returns within 5 ms, the task was apparently skipped. ``Lab.finish`` waits for this work rather
-than for the last ack.
-
-Only the acks count if the callback appears to hand its message to a thread, an inbox or a later call, or if the
-script uses ``basic_get``, ``consume``, an asynchronous connection or a module from its own folder.
+docs/own-system/tap.md says when a task counts as processed, failed or acknowledged early.
 """
 
 from __future__ import annotations
