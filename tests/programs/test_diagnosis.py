@@ -205,6 +205,29 @@ def test_the_record_stands_in_for_a_line_that_a_silent_worker_never_prints(lab, 
     assert [span.how for span in lab.ledger.spans()] == ["finished", "finished", "running"]
 
 
+INTERRUPTED_PRINT = """\
+import threading
+
+class Interruption:
+    def __str__(self):
+        other = threading.Thread(target=print, args=["greeting"])
+        other.start()
+        other.join()
+        return "task 1"
+
+print("started", Interruption())
+print("un", "finished", sep="", end="")
+input()
+"""
+
+
+def test_another_thread_cannot_split_the_line_that_a_lesson_waits_for(lab, write_worker):
+    write_worker({WAIT: INTERRUPTED_PRINT})
+    (ada,) = lab.program("worker.py", consumers="tasks")
+    until(lambda: "unfinished" in ada.output, "the output that has no line break")
+    assert ada.output.splitlines() == ["greeting", "started task 1", "unfinished"]
+
+
 def test_a_wait_continues_for_a_task_that_was_queued_before_the_experiment(lab, write_worker, monkeypatch):
     monkeypatch.setattr("labkit.programs.program_probes.OUTPUT_DELAY", 0)
     write_worker({"channel.basic_consume": "channel.basic_qos(prefetch_count=1)\nchannel.basic_consume"})

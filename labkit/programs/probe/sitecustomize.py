@@ -9,12 +9,14 @@ or prints. It appends lines of JSON to a file: ``work_recorder`` turns those abo
 from __future__ import annotations
 
 import atexit
+import builtins
 import contextlib
 import dis
 import functools
 import gc
 import importlib.machinery
 import importlib.util
+import io
 import json
 import os
 import sys
@@ -86,6 +88,7 @@ class Probe:
             channel_class.basic_publish = self._wrap_publish(channel_class.basic_publish)
             for name in ("basic_ack", "basic_nack", "basic_reject"):
                 setattr(channel_class, name, self._wrap_answer(getattr(channel_class, name)))
+        builtins.print = _in_one_piece(print)
         sys.excepthook = functools.partial(self._on_crash, sys.excepthook)
         atexit.register(self._on_exit)
 
@@ -310,6 +313,25 @@ class Probe:
             self._report("left open", publishes=self._publish_count, pid=os.getpid())
         if not self._has_crashed:
             self._report("exiting")
+
+
+def _in_one_piece(plain_print: Callable[..., None]) -> Callable[..., None]:
+    """Return a ``print`` that writes to standard output only once per call.
+
+    The program's output is unbuffered, so Python would write each argument separately. Another thread's text could then
+    land in the middle of a line that a lesson is waiting for.
+    """
+
+    @functools.wraps(plain_print)
+    def print_whole(*values: object, **options: Any) -> None:
+        if "file" in options:
+            plain_print(*values, **options)
+            return
+        text = io.StringIO()
+        plain_print(*values, file=text, **options)
+        plain_print(text.getvalue(), end="", flush=options.get("flush", False))
+
+    return print_whole
 
 
 @contextlib.contextmanager
