@@ -1,7 +1,14 @@
 """The exercises of lesson 01 refuse typical mistakes by what the broker did, and accept right answers."""
 
+import io
+import json
+from unittest import mock
+
+import nbformat
 import pytest
+import requests
 from support.exercise_answers import accepted, refused
+from support.terminal import ROOT
 
 from labkit.exercises import Wrong, lesson_01
 
@@ -147,3 +154,28 @@ def test_a_block_of_messages_for_each_consumer_is_refused():
 
 def test_sharing_over_two_channels_is_accepted(broker):
     accepted(lesson_01.share, share([ADA, "channel = channel.connection.channel()", BEN, PUBLISH]))
+
+
+def test_the_polling_cell_skips_a_channel_that_has_just_closed(monkeypatch):
+    """For such a channel, RabbitMQ 4.2 gives a user who isn't an administrator an empty error 500."""
+    ada = {"consumer_details": [{"consumer_tag": "Ada"}], "messages_unacknowledged": 4}
+    answers = {
+        "api/vhosts/lab/channels": (200, json.dumps([{"name": "closed"}, {"name": "open"}])),
+        "api/channels/closed": (500, ""),
+        "api/channels/open": (200, json.dumps(ada)),
+    }
+
+    def get(url):
+        response = requests.Response()
+        response.status_code, text = answers.pop(url)
+        response.raw = io.BytesIO(text.encode())
+        return response
+
+    monkeypatch.setattr(requests, "get", get)
+    names = {name: mock.Mock() for name in ("lab", "lesson_01", "tasks", "time")}
+    names["lesson_01"].api_access.return_value = ("api", "lab", {})
+    names["time"].monotonic.side_effect = [0, 1, 100]
+    notebook = nbformat.read(ROOT / "notebooks" / "01_round_robin.ipynb", as_version=4)
+    exec(next(cell.source for cell in notebook.cells if cell.id == "api-fetch"), names)
+    assert names["loads"] == {"Ada": {1: 4}}
+    assert answers == {}
