@@ -98,7 +98,7 @@ def newcomers(facts: RunFacts) -> list[Newcomer]:
     for name, times in facts.connections.items() if joins else ():
         joined = times.connected[0][0] if times.connected else 0.0
         # The time alone misses a newcomer if the tasks were published before the first worker connected.
-        if name in named or joined > max(0.0, joins[0].after - FAULT_TIME_ROUNDING):
+        if joined > 0 and (name in named or joined > joins[0].after - FAULT_TIME_ROUNDING):
             delivered = {attempt.task_id for attempt in facts.attempts if attempt.delivered < joined}
             queued = sum(
                 ready <= joined and task_id not in delivered for task_id, ready in facts.times.ready.items()
