@@ -116,7 +116,6 @@ BY_THE_LAB = {
     "a number of workers in a string": (lambda b: b.lab.workers("3", b.queue), UsageError, "number of workers"),
     "a boolean for the number of workers": (lambda b: b.lab.workers(True, b.queue), UsageError, "number of workers"),
     "too many workers": (lambda b: b.lab.workers(10**6, b.queue), UsageError, "1000"),
-    "workers with the same name": (lambda b: b.lab.workers(2, b.queue, names=["a", "a"]), UsageError, "same name"),
     "workers whose name is a number": (lambda b: b.lab.workers(1, b.queue, names=[1]), UsageError, "name"),
     "workers without a speed": (lambda b: b.lab.workers(1, b.queue, speed=None), UsageError, "speed"),
     "workers with a fractional priority": (lambda b: b.lab.workers(1, b.queue, priority=1.5), UsageError, "priority"),

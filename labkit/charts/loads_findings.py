@@ -112,8 +112,8 @@ def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
 
 
 def acks_early(run: ChartInput) -> bool:
-    """Return True if the run's strategy acknowledges a task before working on it, which hides it from the API."""
-    return run.facts.conditions.strategy.get("ack_when") == "before"
+    """Return True if any worker acknowledges a task before working on it, which hides it from the API."""
+    return any(setup.acks_before_work for setup in run.facts.conditions.team)
 
 
 def _held_peak(run: ChartInput, series: LoadSeries) -> Peak:

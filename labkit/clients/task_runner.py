@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import functools
 import threading
 from collections import deque
 from collections.abc import Callable, Mapping
+from types import CoroutineType
 from typing import NamedTuple
 
 from labkit.base import checks
@@ -20,6 +22,11 @@ from labkit.tasks import Task
 from labkit.tasks.handlers import HANDLERS, Handler, perform
 
 COUNT_DOTS = HANDLERS["dots"]  # it computes nothing
+
+
+def awaited(result: object) -> object:
+    """Return what a user's function returned. If that was an ``async def`` function, run it to its end first."""
+    return asyncio.run(result) if isinstance(result, CoroutineType) else result
 
 
 class HandlerCall(NamedTuple):
@@ -158,7 +165,7 @@ class TaskRunner:
     def _run_handler(self, slot: Slot, call: HandlerCall) -> Callback:
         """Run the handler in this thread, and return what the loop has to do afterward."""
         try:
-            result = perform(call.task, call.handlers)
+            result = awaited(perform(call.task, call.handlers))
         except BaseException as error:  # handlers are the learner's, and may raise SystemExit
             return functools.partial(self.fail, slot, error)
         with self.lock:
@@ -205,7 +212,7 @@ class TaskRunner:
             if self.slots.any_handler_running() and not interrupt_handlers:
                 return False
             self.crashed = True
-            self._session.closed(Kind.CRASHED, note)
+            self._session.ended(Kind.CRASHED, note)
             return True
 
     def clear(self) -> None:

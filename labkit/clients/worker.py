@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import functools
 import threading
+import warnings
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import fields, replace
 from enum import Enum
 from typing import Any
 
@@ -26,6 +28,7 @@ from labkit.clients.intake import (
     Poller,
     Subscriber,
     SubscriptionCancelledError,
+    check_queues,
     consumer_tags,
     queue_names,
 )
@@ -35,13 +38,14 @@ from labkit.clients.redeliveries import LateResults, MessageNames
 from labkit.clients.republisher import Republisher, Step
 from labkit.clients.retries import Retries, check_retries
 from labkit.clients.slots import Slot
-from labkit.clients.task_runner import COUNT_DOTS, HandlerCall, TaskRunner
+from labkit.clients.task_runner import COUNT_DOTS, HandlerCall, TaskRunner, awaited
 from labkit.clients.worker_listener import VERDICTS, Listener, OnEvent
 from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError, WorkerSettings
 from labkit.errors import LabError, TaskError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
-from labkit.ledger.routing import Subscription
+from labkit.ledger.notices import NoticeKind
+from labkit.ledger.worker_setup import Change, WorkerSetup, setup_of
 from labkit.tasks import TEXT
 from labkit.tasks.handlers import HANDLERS, Handler, parse
 
@@ -50,6 +54,18 @@ LAST_ACKS_TIMEOUT = 1.0  # seconds in which a crashing worker's acknowledgements
 ACKNOWLEDGED = int(Kind.ACKNOWLEDGED)  # recorded for every task, and an Enum's attributes are slow
 # The answer for the message of a failed task, by the setting ``on_error``.
 ANSWERS = {"acknowledge": Kind.ACKNOWLEDGED, "requeue": Kind.REQUEUED, "reject": Kind.REJECTED}
+SETTINGS = frozenset(field.name for field in fields(WorkerSettings))
+# The settings that a worker looks up whenever it needs them. It applies the others when it's created or subscribes.
+ADJUSTABLE = (
+    "ack",
+    "ack_when",
+    "handlers",
+    "on_error",
+    "own_thread",
+    "reconnect",
+    "seconds_per_dot",
+    "speed",
+)
 
 
 class State(str, Enum):
@@ -155,7 +171,6 @@ class Worker(threading.Thread):
         if ledger is not None and not isinstance(ledger, Ledger):
             raise checks.refused("ledger", ledger, "Use a labkit.ledger.Ledger, or leave it out.")
         self.ledger = ledger if ledger is not None else Ledger()
-        self.settings = settings
         self.ack = settings.ack
         self.ack_when = settings.ack_when
         self.prefetch = settings.prefetch
@@ -200,8 +215,20 @@ class Worker(threading.Thread):
         self._is_cut = False  # ``cut`` has broken this connection, so no answer can reach the broker
         self._stopping = False
         self._stopped = False
+        self._forgotten_acks = 0  # on this connection
+        # Last, because assigning a setting counts as a change from here on.
+        self.settings = settings
+
+    def _setup(self) -> WorkerSetup:
+        return setup_of(self.name, "thread", self.queues, vars(self.settings))
 
     # --- 1. connect --------------------------------------------------------------------------
+
+    def start(self) -> None:
+        """Record the worker's settings in its ledger, and start its thread."""
+        if self.ident is None:
+            self.ledger.routing.roster.enroll(self._setup(), self.ledger.now())
+        super().start()
 
     def run(self) -> None:
         """Connect, and keep working until stopped. This is the thread's main function, so call ``start`` instead."""
@@ -215,15 +242,22 @@ class Worker(threading.Thread):
             self._forget_deliveries()
             with self._runner.lock:
                 if not self._runner.crashed:
-                    self._session.closed(Kind.STOPPED)
+                    self._session.ended(Kind.STOPPED)
+                    self.ledger.routing.roster.vacate(self.name)
                 self._stopped = True
 
     def _on_channel(self, channel: Channel) -> None:
+        if self.connections:
+            # If a queue is gone, every attempt would otherwise be recorded as a connection that broke.
+            check_queues(channel, self.queues, lambda: self._start_intake(channel))
+        else:
+            self._start_intake(channel)
+
+    def _start_intake(self, channel: Channel) -> None:
         consumers = [self.settings.consumer(queue) for queue in self.queues]
         limits = [0 if self.polls else consumer.prefetch or 0 for consumer in consumers]
-        priorities = [consumer.priority for consumer in consumers]
         with self._runner.lock:
-            if self._runner.crashed:
+            if self._runner.crashed or not channel.is_open:
                 return
             if self.settings.retries is not None or self.on_error == "dead-letter":
                 self._republisher = Republisher(channel, self._on_republished)
@@ -232,9 +266,6 @@ class Worker(threading.Thread):
                 self._link.send_unbuffered()
             self._is_cut = False
             self._names.connected()
-            self.ledger.routing.subscriptions[self.name] = Subscription.of_consumers(
-                self.queues, limits, priorities, polls=self.polls, concurrency=self.concurrency
-            )
             self._session.connected(self.ack)
             self._intake = self._make_intake(channel)
             self._intake.start()
@@ -368,6 +399,8 @@ class Worker(threading.Thread):
             self._session.answered(recorded_as or kind, message.task_id, message.tag)
 
     def _free_slot(self, slot: Slot) -> None:
+        if self.ack == "forgotten" and slot in self._runner.slots.taken:
+            self._forgotten_acks += 1
         self._runner.slots.release(slot)
         if self._runner.waiting or self.polls or self.leaving or self._link.is_closed:
             self._link.call_later(self._fill_slots)  # after the connection has been served
@@ -385,6 +418,8 @@ class Worker(threading.Thread):
                 return False
             if self.ack == "manual":
                 channel.basic_ack(tag)
+            elif self.ack == "forgotten":
+                self._forgotten_acks += 1
             self._session.done_at_once(task_id, tag, redelivered=redelivered, acked=self.ack == "manual")
         return True
 
@@ -481,6 +516,7 @@ class Worker(threading.Thread):
         self._intake = None
         self._names.disconnecting()
         self._runner.clear()
+        self._forgotten_acks = 0
 
     # --- status, for any thread --------------------------------------------------------------
 
@@ -528,6 +564,11 @@ class Worker(threading.Thread):
         return self._stopping or self._runner.crashed
 
     @property
+    def has_ended(self) -> bool:
+        """Whether the worker has crashed or stopped. Its controls then do nothing, and its name is free again."""
+        return self._stopped or self._runner.crashed
+
+    @property
     def paused(self) -> bool:
         """Whether the worker is paused."""
         return self._runner.paused
@@ -539,9 +580,31 @@ class Worker(threading.Thread):
             return 0
         if self.ack == "manual" and self.ack_when == "before":
             return len(self._runner.waiting)
-        return len(self._runner.waiting) + len(self.in_progress)
+        return len(self._runner.waiting) + len(self.in_progress) + self._forgotten_acks
 
     # --- controls, for any thread ------------------------------------------------------------
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        """Check and record a new value for a setting, or warn that it can't take effect."""
+        if name not in SETTINGS or not hasattr(self, "settings"):
+            super().__setattr__(name, value)
+            return
+        current = getattr(self.settings, name)
+        # RabbitMQ takes auto_ack from the subscription.
+        needs_subscription = name == "ack" and self.ident is not None and "automatic" in (current, value)
+        if name not in ADJUSTABLE or needs_subscription:
+            if value != current:
+                what = f"{self.name} keeps {name}={current!r}, because an existing worker can't change that setting."
+                warnings.warn(
+                    f"{what} Start a new worker with {name}={value!r}.", RuntimeWarning, stacklevel=2
+                )
+            return
+        self.settings = replace(self.settings, **{name: value})
+        super().__setattr__(name, getattr(self.settings, name))
+        self._only_dots = self._listener is None and self.handlers.get("dots") is COUNT_DOTS
+        if self.is_alive() and not self.has_ended:
+            change = Change(self.ledger.now(), name, getattr(self._setup(), name))
+            self.ledger.routing.roster.record_change(self.name, change)
 
     @property
     def speed(self) -> float:
@@ -550,7 +613,7 @@ class Worker(threading.Thread):
 
     @speed.setter
     def speed(self, speed: float) -> None:
-        self._runner.speed = checks.number("speed", speed, above=0)
+        self._runner.speed = speed
         self._link.call_in_loop(self._apply_controls)
 
     def pause(self) -> None:
@@ -582,7 +645,7 @@ class Worker(threading.Thread):
         Raises:
             WaitTimeoutError: A task didn't finish in time.
         """
-        if not self.leaving:
+        if not (self.leaving or self.has_ended):
             self.ledger.record_action(Action.STOP, self.name)
         self._stopping = True
         if self._runner.paused:
@@ -593,7 +656,7 @@ class Worker(threading.Thread):
 
     def cut(self) -> bool:
         """Drop the worker's TCP connection, as a network failure would. Return False if it wasn't connected."""
-        if not self.leaving:
+        if not (self.leaving or self.has_ended):
             self.ledger.record_action(Action.CUT, self.name)
         with self._runner.lock:  # what is answered until then is recorded, and nothing after it
             self._is_cut = True
@@ -606,6 +669,9 @@ class Worker(threading.Thread):
         A handler that is already running can't be stopped, but anything it does after the first 40 ms isn't recorded.
         RabbitMQ may drop an acknowledgement that was sent just before the crash, and then redeliver that task.
         """
+        if self.has_ended:
+            return
+        self.ledger.routing.roster.vacate(self.name)
         in_own_thread = threading.current_thread() is self  # nothing finishes while it waits here
         if not in_own_thread:
             self.ledger.record_action(Action.KILL, self.name)
@@ -654,11 +720,12 @@ class Worker(threading.Thread):
         """Call a method of the listener. What it raises becomes the worker's ``error``; the work continues."""
         try:
             if self._listener is not None:
-                getattr(self._listener, method)(*about)
+                awaited(getattr(self._listener, method)(*about))
         except BaseException as error:  # the listener is the learner's
             reason = f"{type(error).__name__}: {checks.error_text(error)}"
             self.error = LabError(f"{self.name}'s listener failed: {reason}.")
             self.error.__cause__ = error
+            self.ledger.record_notice(NoticeKind.LISTENER_FAILED, self.name, reason)
 
     def __dir__(self) -> list[str]:
         """Return the names for tab completion to offer. All other attributes still work."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from labkit.base import checks
+from labkit.clients.task_runner import awaited
 from labkit.errors import LabError
 from labkit.ledger import Kind
 from labkit.tasks import Task
@@ -22,7 +23,7 @@ class Listener:
     """Receive notifications from a worker. Subclass this and override the methods you need.
 
     The methods are called in the worker's thread. If one raises an exception, the worker reports it as its ``error``
-    and keeps running.
+    and keeps running, and the run's explanation mentions it.
     """
 
     def received(self, task: Task, redelivered: bool) -> None:
@@ -51,14 +52,17 @@ class OnEvent(Listener):
     def __init__(self, function: Callable[[str, object], None]) -> None:
         self._function = checks.function("on_event", function)
 
+    def _call(self, what: str, about: object) -> None:
+        awaited(self._function(what, about))
+
     def received(self, task: Task, redelivered: bool) -> None:
-        self._function("received", task)
+        self._call("received", task)
 
     def done(self, task: Task, result: object) -> None:
-        self._function("done", (task, result))
+        self._call("done", (task, result))
 
     def failed(self, message: bytes, error: BaseException, verdict: str) -> None:
-        self._function("failed", error)
+        self._call("failed", error)
 
     def reconnecting(self, error: LabError) -> None:
-        self._function("reconnecting", error)
+        self._call("reconnecting", error)

@@ -78,6 +78,18 @@ def _priority(name: str, value: Any) -> int | None:
     return None if value is None else checks.whole(name, value, -(2**31), 2**31 - 1)
 
 
+def _handlers(name: str, value: Any) -> Mapping[str, Handler]:
+    handlers: Mapping[str, Handler] = checks.mapping(name, value)
+    for kind, handler in handlers.items():
+        if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+            raise UsageError(
+                f"The handler for {kind!r} is a generator, so calling it wouldn't run its code.",
+                do="Use return instead of yield.",
+                field=name,
+            )
+    return handlers
+
+
 def _queue_settings(name: str, value: Any) -> dict[str, dict[str, Any]]:
     """Return a checked copy of the settings for each queue."""
     checked = {}
@@ -187,7 +199,7 @@ class WorkerSettings(TeamSettings):
     Attributes:
         speed: How fast the worker is. At 2.0, a task takes half the time.
         seconds_per_dot: How long one dot takes at speed 1, in seconds.
-        handlers: The function to call for each kind of task.
+        handlers: The function to call for each kind of task. An ``async def`` function gets a new event loop each time.
         dead_letters: Whether the queue has a dead-letter exchange, so that rejected tasks are recorded as
             dead-lettered.
         dead_letter_queue: The queue for failed tasks when ``on_error`` is ``"dead-letter"``.
@@ -216,9 +228,7 @@ class WorkerSettings(TeamSettings):
         parse=parse_duration,
         kind="a duration",
     )
-    handlers: Mapping[str, Handler] = field(
-        default_factory=lambda: HANDLERS, metadata={"check": checks.mapping}
-    )
+    handlers: Mapping[str, Handler] = field(default_factory=lambda: HANDLERS, metadata={"check": _handlers})
     dead_letters: bool = False
     dead_letter_queue: str | None = None
     retries: Retries | None = None

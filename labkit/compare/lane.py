@@ -21,6 +21,7 @@ from labkit.ledger import Ledger
 from labkit.results.phrases import quoted
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
+from labkit.results.team import about_team
 
 COMMAND_QUEUE = "compare"  # a user's own worker program may rely on this name
 EXCHANGE = "by-key"
@@ -145,8 +146,7 @@ class Lane:
             "latency": plan.latency,
             "seconds_per_dot": plan.pace,
             "speeds": dict(zip(self._names, self._speeds, strict=True)),
-            "poll_intervals": self._poll_intervals(),
-            "slots": run.about.get("slots", {}) | self._slots(),
+            **about_team(run.ledger.routing.roster, compared=True),
             "baseline": plan.baseline == self.number - 1,
             "busy": self._load.busy_with_other_programs,
             "in_turn": plan.ran_in_turn,
@@ -159,23 +159,6 @@ class Lane:
         if plan.focus:
             run.about["focus"] = plan.focus
         self.result = Result.from_run(run)
-
-    def _poll_intervals(self) -> dict[str, float]:
-        """Return the seconds that each polling worker sleeps, by its name."""
-        intervals = {}
-        for worker, name in enumerate(self._names):
-            if interval := self._entry.worker_settings(worker, self._speeds).get("poll_interval"):
-                intervals[name] = interval
-        return intervals
-
-    def _slots(self) -> dict[str, int]:
-        """Return each worker's concurrency, by its name. A user's own command decides that for itself."""
-        if self._pool.kind == "command":
-            return {}
-        return {
-            name: int(self._entry.worker_settings(worker, self._speeds)["concurrency"])
-            for worker, name in enumerate(self._names)
-        }
 
     def _declare_queues(self, layout: Layout) -> None:
         queue_type = self.strategy.queue_type

@@ -23,6 +23,7 @@ from labkit.compare.turns import file_obstacle, reason_for_turns
 from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import JOIN, Fault, checked_schedule
+from labkit.ledger.roster import free_names
 from labkit.tasks import Task
 from labkit.tasks.patterns import pattern_of
 from labkit.tasks.poisson_arrivals import POISSON, draw
@@ -395,12 +396,7 @@ def _names(names: Sequence[str] | None, strategy: Strategy, workers: int) -> tup
             do="Give one name per worker, or leave out names=.",
             field="names",
         )
-    checked = tuple(checks.text("A worker's name", name) for name in names[:workers])
-    if len(set(checked)) < workers:
-        raise UsageError(
-            f"Two workers have the same name: {list(names)}.", do="Give each worker a different name."
-        )
-    return checked
+    return tuple(free_names(checks.text("A worker's name", name) for name in names[:workers]))
 
 
 def _reason_for_turns(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import time
+from collections.abc import Sequence
 from datetime import datetime, timezone
 from typing import Any
 
@@ -19,10 +20,12 @@ from labkit.lab.fault_schedule import faults_that_hit
 from labkit.lab.lab_session import LabSession
 from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
 from labkit.lab.stalls import Stall, describe_holders, describe_loop
+from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
 from labkit.loads import Loads
 from labkit.programs.suspicions import show_warning
 from labkit.results.run import Run
+from labkit.results.team import about_team
 
 IDLE_TIME = 0.5  # seconds without any change after which nothing more will happen
 # Seconds without a finished task, on top of the time that a task is meant to take
@@ -78,32 +81,13 @@ def _circumstances(session: LabSession, experiment: Experiment, seconds_per_dot:
         "erlang": session.overview.erlang_version,
         "seconds_per_dot": seconds_per_dot,
         "queues": list(experiment.queues),
-        "workers": [
-            {
-                "name": worker.name,
-                "ack": worker.ack,
-                "prefetch": worker.prefetch,
-                "speed": worker.speed,
-                "queues": list(worker.queues),
-                "crash_in": worker.settings.crash_in,
-            }
-            for worker in experiment.workers
-        ],
-        "slots": _slots(experiment),
+        **about_team(experiment.ledger.routing.roster),
     }
 
 
 def _slowest_pace(experiment: Experiment, seconds_per_dot: float) -> float:
     """Return the most seconds that any worker is meant to spend on a dot."""
     return max([seconds_per_dot, *(worker.seconds_per_dot / worker.speed for worker in experiment.workers)])
-
-
-def _slots(experiment: Experiment) -> dict[str, int]:
-    """Return the number of slots of each worker that is known to have a pool."""
-    subscriptions = experiment.ledger.routing.subscriptions.copy()
-    slots = {name: subscription.concurrency for name, subscription in subscriptions.items()}
-    slots |= experiment.process_slots
-    return {name: int(count) for name, count in slots.items() if count > 1}
 
 
 def _wait(
@@ -145,7 +129,7 @@ def _wait(
             working = _any_work(session, experiment, left)
             # After the count: a program reports its mistake before it exits.
             experiment.programs.probes.warn_about_mistakes(grace=0)
-            if not working and left == 0:
+            if not working and left == 0 and not _has_extra_messages(experiment):
                 # A producer may have published a task and ended since the count.
                 latest = ledger.counts()
                 if latest.waiting + latest.in_flight == 0:
@@ -159,7 +143,11 @@ def _wait(
                 if missing.settled(counts.waiting - ready):
                     return []
                 time.sleep(METRICS_POLL_INTERVAL)
-            stall.update((done, sum(producer.published for producer in experiment.producers)))
+            published = sum(producer.published for producer in experiment.producers)
+            # Finishing the second copy of a task is progress too, but an endless loop isn't.
+            records = ledger.worker_records().values() if published > counts.published else ()
+            finished = sum(record.done for record in records)
+            stall.update((done, published, min(finished, published)))
             if time.monotonic() - last_check >= MIN_PAUSE:
                 stall.excuse_pause()
             last_check = time.monotonic()
@@ -215,26 +203,53 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
         return True
     if any(worker.is_alive() and worker.republishing for worker in experiment.workers):
         return True
-    return any(producer.is_alive() for producer in experiment.producers) or any(
-        worker.is_alive()
-        and (
-            left > 0 and (worker.current is not None or worker.buffered > 0)
-            if worker.paused
-            else worker.state in ("connecting", "reconnecting", "working") or worker.buffered > 0
-        )
-        for worker in experiment.workers
-    )
+    if any(producer.is_alive() for producer in experiment.producers):
+        return True
+    connecting = []
+    for worker in experiment.workers:
+        if not worker.is_alive() or worker.has_ended:
+            continue
+        if worker.current is not None or worker.buffered > 0:
+            if left > 0 or not worker.paused:
+                return True
+        elif not (worker.consuming or worker.paused):
+            connecting.append(worker)
+    return any(_can_subscribe(session, queues) for queues in {worker.queues for worker in connecting})
+
+
+def _can_subscribe(session: LabSession, queues: Sequence[str]) -> bool:
+    """Return False if one of a worker's queues is gone, because the worker then reconnects forever."""
+    try:
+        for queue in queues:
+            session.depth(queue)
+    except BrokerError as error:
+        return not isinstance(error, QueueMissingError)
+    return True
+
+
+def _has_extra_messages(experiment: Experiment) -> bool:
+    """Return True if workers may still get messages that no unfinished task stands for.
+
+    Those are left from an earlier experiment, or are the copies of a task that was published more than once.
+    """
+    ledger = experiment.ledger
+    kinds = ledger.columns()[1].tobytes()
+    leftovers = sum(experiment.depths.leftovers.values())
+    messages = leftovers + kinds.count(Kind.PUBLISHED)
+    if not leftovers and messages <= ledger.counts().published:
+        return False
+    removed = sum(record.acknowledged + record.automatic for record in ledger.worker_records().values())
+    return removed < messages
 
 
 def _consumer_expected(session: LabSession, experiment: Experiment) -> bool:
     """Return True if the quiet is temporary: a queue has no leader, or its workers are asleep or reconnecting."""
     if experiment.missing.without_leader():
         return True
-    pollers = [worker for worker in experiment.workers if worker.polls and worker.is_alive()]
-    if any(
-        _has_messages(session, queue) for queue in {queue for worker in pollers for queue in worker.queues}
-    ):
-        return True
+    polled = {worker.queues for worker in experiment.workers if worker.polls and worker.is_alive()}
+    for queues in polled:
+        if any(_has_messages(session, queue) for queue in queues) and _can_subscribe(session, queues):
+            return True
     for queue in {
         queue for process, queue in experiment.process_queues.items() if process.state == "running"
     }:

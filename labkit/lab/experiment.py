@@ -58,7 +58,6 @@ class Experiment:
         self.programs = Programs(session, taps, self.ledger, self.workers)
         self.previous_programs: dict[str, Program] = {}  # of the experiment that finished just before
         self.process_queues: dict[Program, str] = {}  # of each worker process, and each program that polls
-        self.process_slots: dict[str, int] = {}  # the concurrency of each worker process, by name
         self.sampler: LoadSampler | None = None
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
         self.depths = FinalDepths(session, self.ledger)
@@ -144,14 +143,20 @@ class Experiment:
                 self.use(name)
             if loads:
                 self._prepare_sampler()
+            wanted = []
             for number, role in enumerate(roles, len(self.workers) + 1):
-                own = {**settings, **role}
+                wanted.append(
+                    f"worker-{number}" if role["name"] is None else checks.text("name", role["name"])
+                )
+            for name, role in zip(self.programs.claim_names(wanted), roles, strict=True):
+                own = {**settings, **role, "name": name}
                 if own["ledger"] is None:
                     own["ledger"] = self.ledger
-                name = own["name"] = f"worker-{number}" if role["name"] is None else role["name"]
                 route = self._parameters(name, latency, polled_queue, parameters)
                 started.append(Worker(route, queues, **own))
             self._start_workers(started, queues[0], timeout)
+            for worker in started:
+                worker.ledger.routing.roster.amend(worker.name, latency=latency)
         return started
 
     @contextlib.contextmanager
@@ -243,7 +248,6 @@ class Experiment:
             **settings,
         )
         self.process_queues.update(dict.fromkeys(started, queue))
-        self.process_slots.update({process.name: settings.get("concurrency", 1) for process in started})
         if parameters is None and not self._taps:
             self.missing.others = True
         self._start_sampler()
@@ -257,6 +261,8 @@ class Experiment:
         self._session.raise_if_cancelled()
         if consumers is not None:
             valid_queue_name(consumers)
+            # Before the program can take any of the messages that are already there.
+            self.depths.begin(consumers, fresh=False)
             self._prepare_sampler()
         if use_tap and settings["parameters"] is None and not self._taps:
             tap = self._taps.open(self._session, self.ledger, port=0, loads=False)
@@ -345,7 +351,7 @@ class Experiment:
             self.depths.allow_other_messages(queue)
             if queue in self.queues and queue not in task_queues:
                 self.queues.remove(queue)
-        self.missing.record()
+        self.missing.record(self.depths.leftovers, self.producers)
         self.depths.record()
 
     def raise_if_ended(self) -> None:

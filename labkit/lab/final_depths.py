@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from labkit.base.log import logger
 from labkit.base.waiting import becomes_true
 from labkit.errors import BrokerError, QueueMissingError
 from labkit.lab.lab_session import LabSession
-from labkit.ledger import Ledger
+from labkit.ledger import Ledger, Outcome
 
 REQUEUE_TIMEOUT = 5.0  # seconds for the broker to requeue the messages of channels that have just closed
 
@@ -18,10 +20,22 @@ class FinalDepths:
         self._session = session
         self._ledger = ledger
         self._earlier: dict[str, int | None] = {}  # by queue; None: unknown
+        self._own: Counter[str] = Counter()  # how many of those are this experiment's tasks
 
     def begin(self, queue: str, *, fresh: bool) -> None:
         """Count the messages that a queue has before the experiment uses it. A ``fresh`` queue has none."""
-        self._earlier[queue] = 0 if fresh else self._depth(queue)
+        if fresh:
+            self._earlier[queue] = 0
+        elif queue not in self._earlier:
+            self._earlier[queue] = self._depth(queue)
+            # A program may have published this run's tasks through a tap.
+            waiting = self._ledger.task_ids(Outcome.WAITING)
+            self._own[queue] = sum(self._ledger.routing.queue_of.get(task_id) == queue for task_id in waiting)
+
+    @property
+    def leftovers(self) -> dict[str, int]:
+        """The number of messages from before this experiment, for the queues that had any."""
+        return Counter({queue: count or 0 for queue, count in self._earlier.items()}) - self._own
 
     def allow_other_messages(self, queue: str) -> None:
         """Take note that a queue has received messages that aren't tasks."""

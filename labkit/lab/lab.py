@@ -519,7 +519,8 @@ class Lab:
         Args:
             count: How many workers to start.
             queue: The queue to consume from, or a list of queues.
-            names: A name for each worker. The default is worker-1, worker-2 and so on.
+            names: A name for each worker. The default is worker-1, worker-2 and so on. If a live worker already has
+                the name "Ada", the new one is called "Ada (2)".
             prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
             ack: ``"manual"`` acknowledges each task. ``"automatic"`` subscribes with ``auto_ack=True``, which also
                 disables the prefetch limit. ``"forgotten"`` never acknowledges, to demonstrate that common bug.
@@ -538,7 +539,7 @@ class Lab:
                 limit. Polling workers can't have these settings, and ``ack`` is the same on all queues.
             seconds_per_dot: How long one dot takes at speed 1, in seconds. The default is the lab's setting.
             latency: The network delay to add between the workers and the broker, in seconds each way.
-            handlers: The function to call for each kind of task.
+            handlers: The function to call for each kind of task, which may be an ``async def`` function.
             retries: The result of ``Lab.retries``, to retry failed tasks instead of applying ``on_error``.
             dead_letters: Pass True if the queue has a dead-letter exchange, so that rejected tasks are recorded as
                 dead-lettered.
@@ -621,7 +622,8 @@ class Lab:
         Args:
             count: How many processes to start.
             queue: The queue to consume from.
-            names: A name for each process. The default is process-1, process-2 and so on.
+            names: A name for each process. The default is process-1, process-2 and so on. A name that is in use gets
+                a number, as in ``workers``.
             prefetch: The maximum number of unacknowledged messages per worker, or None for no limit.
             ack: ``"manual"``, ``"automatic"`` or ``"forgotten"``, as in ``workers``.
             ack_when: Whether to acknowledge a task ``"after"`` or ``"before"`` processing it.
@@ -697,7 +699,8 @@ class Lab:
             count: How many copies to start. By default, one copy is started for each of the ``names``, and the copies
                 subscribe in that order.
             arguments: Command-line arguments. ``{name}`` is replaced by the name of each copy.
-            names: A name for each copy, which the copy also gets in the environment variable ``WORKER_NAME``.
+            names: A name for each copy, which the copy also gets in the environment variable ``WORKER_NAME``. A name
+                that is in use gets a number, as in ``workers``.
             consumers: The queue that the program consumes from. If you pass this, the call returns once RabbitMQ
                 reports every copy as a consumer, and the lab collects their metrics. Otherwise, it returns after a
                 second.
@@ -984,6 +987,9 @@ class Lab:
         in neither the broker nor a worker is counted as lost, unless a client that the lab isn't watching took it. If a
         producer failed, the rest of its workload is counted as "never published". ``run.counts.adds_up`` tells you
         whether the record is consistent with the workload and the queue depths.
+
+        The messages that are left in a queue are counted, but never fetched. If that doesn't show which tasks they
+        are, the run's summary says so.
 
         If you interrupt the wait, the next experiment starts with empty queues.
 

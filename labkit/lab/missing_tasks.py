@@ -8,19 +8,19 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from labkit.base.log import ignoring, logger
 from labkit.base.waiting import becomes_true
-from labkit.clients.messages import id_of
+from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.errors import BrokerError, ManagementError, QueueMissingError
 from labkit.lab.lab_session import LabSession
+from labkit.lab.queue_census import QueueCensus
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.fate import Clues, fate_of, in_order_of_leaving, never_existed
-from labkit.ledger.task_identity import is_generated
 from labkit.management.api_objects import DEFAULT_AGE, Queue
 from labkit.management.topology import Topology
 
@@ -188,30 +188,38 @@ class MissingTasks:
 
     # --- the end -----------------------------------------------------------------------------
 
-    def record(self) -> None:
-        """Record what happened to the tasks that are missing; call it when the workers are gone."""
-        waiting = self._ledger.task_ids(Outcome.WAITING) + self._ledger.task_ids(Outcome.UNKNOWN)
-        waiting = self._without_strays(waiting)
-        if not waiting or not self._queues:
+    def record(self, earlier: Mapping[str, int], producers: Sequence[Producer]) -> None:
+        """Record what happened to the tasks that are missing; call it when the workers are gone.
+
+        ``earlier`` has the number of messages that each queue had before the experiment.
+        """
+        ledger = self._ledger
+        waiting = self._without_strays(ledger.task_ids(Outcome.WAITING) + ledger.task_ids(Outcome.UNKNOWN))
+        # Another message with the same task may have survived.
+        lost = ledger.lost() + ledger.task_ids(Outcome.UNROUTABLE) if earlier or len(producers) > 1 else []
+        if not (waiting or lost) or not self._queues:
             return
+        queues = [queue for queue in self._queues if not self._only_collects_dead_letters(queue)]
+        census = QueueCensus(self._session, ledger, queues, earlier, producers)
         # The broker needs a moment to requeue what the workers had.
-        becomes_true(lambda: self.ready_messages() >= len(waiting), REQUEUE_TIMEOUT)
-        count = len(waiting) - self.ready_messages()
-        if count <= 0 or self.without_leader():
+        becomes_true(lambda: not census.count().may_change, REQUEUE_TIMEOUT)
+        present = census.count().present
+        for task_id in lost:
+            if task_id in present:
+                ledger.record(Kind.COPY_LEFT, task_id)
+        count = len(set(waiting) - present)
+        if not count or self.without_leader():
             return
+        self.ready_messages()  # which notices other consumers
         becomes_true(lambda: self.settled(count), METRICS_TIMEOUT, poll=METRICS_POLL_INTERVAL)
         clues = self.clues()
         if clues is not None and clues.holding:
             return  # a consumer still has them, and acknowledges or requeues them after this
-        queues = [queue for queue in self._queues if not self._only_collects_dead_letters(queue)]
-        contents = {queue: self._browse(queue) for queue in queues}
-        present = {task_id for task_ids in contents.values() for task_id in task_ids}
-        nameless = [task_id for task_id in waiting if task_id not in present and is_generated(task_id)]
-        present |= self._nameless_present(nameless, contents)
-        missing = [task_id for task_id in waiting if task_id not in present]
+        headcount = census.count()
+        missing = [task_id for task_id in waiting if task_id not in headcount.present]
         outcome = self.fate(len(missing), clues)
         for task_id in missing:
-            self._ledger.record(outcome, task_id)
+            ledger.record(outcome, task_id, note=headcount.notes.get(task_id))
 
     def _without_strays(self, waiting: list[str]) -> list[str]:
         """Ask the broker about the queue of each task, and return the tasks that this doesn't account for.
@@ -263,29 +271,6 @@ class MissingTasks:
         for task_id in in_order_of_leaving(remaining, self._ledger)[: max(0, len(remaining) - ready)]:
             self._ledger.record(Kind.VANISHED, task_id, note=f"it is no longer in {queue}")
         return not any(self._ledger.events({Kind.BROKER_DOWN})) or ready >= len(task_ids)
-
-    def _nameless_present(self, nameless: list[str], contents: dict[str, list[str | None]]) -> set[str]:
-        """Return which of these tasks without a message id are most likely still in a queue."""
-        nameless = in_order_of_leaving(nameless, self._ledger)
-        present: set[str] = set()
-        moved = 0  # messages in a queue that they weren't published to, as far as the ledger knows
-        for queue, task_ids in contents.items():
-            count = task_ids.count(None)
-            published = [
-                task_id for task_id in nameless if self._ledger.routing.queue_of.get(task_id) == queue
-            ]
-            present.update(published[::-1][:count])
-            moved += max(0, count - len(published))
-        others = [task_id for task_id in nameless if task_id not in present]
-        return present | set(others[::-1][:moved])
-
-    def _browse(self, queue: str) -> list[str | None]:
-        """Return the ids of the messages in the queue; RabbitMQ requeues them when the channel closes."""
-        found: list[str | None] = []
-        with ignoring(QueueMissingError), self._session.channel("browse") as channel:
-            while (got := channel.basic_get(queue))[1] is not None:
-                found.append(id_of(got[1], got[2] or b""))
-        return found
 
     def fate(self, missing: int, clues: Clues | None) -> Kind:
         """Return what happened to ``missing`` tasks, by these clues of the broker's and what the ledger knows."""

@@ -35,8 +35,4 @@ def roles(
                 do=f"Pass one {noun} per worker, or leave out {field}=.",
                 field=field,
             )
-    if names is not None and len(set(map(str, names))) < count:
-        raise UsageError(
-            f"Two workers have the same name: {list(names)}.", do="Give each worker a different name."
-        )
     return [dict(zip(each, values, strict=True)) for values in zip(*each.values(), strict=True)]

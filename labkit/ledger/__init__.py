@@ -13,6 +13,7 @@ from labkit.ledger.ledger import Ledger
 from labkit.ledger.session import Session
 from labkit.ledger.task_states import TaskStates
 from labkit.ledger.worker_record import Delivery, WorkerRecord
+from labkit.ledger.worker_setup import WorkerSetup
 
 __all__ = [
     "Closure",
@@ -26,4 +27,5 @@ __all__ = [
     "Span",
     "TaskStates",
     "WorkerRecord",
+    "WorkerSetup",
 ]

@@ -47,12 +47,16 @@ class Kind(IntEnum):
     DUE = 33  # the worker held a delayed task until it was due, and then published it to its task queue
     RETRIED = 34  # the worker published the task again after acknowledging it, so it isn't done after all
     ABANDONED = 35  # a program outlived its connection, but never finished this delivery
+    COPY_LEFT = 36  # the task was published more than once, and only some of its messages were lost
 
 
 INTO_ITSELF = (
     " dead-letters into itself"  # ends the note of a REQUEUED event: the task was rejected in that queue
 )
 NO_SUCH_QUEUE = "there was no such queue"  # the note of a RETURNED event that the producer never heard of
+# The notes of an event for a task that was missing from its queue at the end of the run
+QUEUE_GONE = "its queue no longer exists"
+WHICH_UNKNOWN = "the lab can tell how many messages left the queue, but not whether this was one of them"
 # The note of a REQUEUED event that the worker caused without rejecting the message
 RELEASED = "the worker closed its channel or called basic_recover"
 WORK_CAME_FIRST = (

@@ -8,7 +8,8 @@ counts that, but late, and may never count the last second of a client that disc
 - **lost**: RabbitMQ deleted their queue; or there was no such consumer, and something that can lose a task silently
   happened (see ``Clues.can_be_lost``).
 - **dead-lettered**: as many messages arrived in the queues into which theirs dead-letters.
-- **unknown**: fewer arrived there, and the counts do not show which; or it is not known whether there were others.
+- **unknown**: fewer arrived there, and the counts do not show which; or it is not known whether there were others;
+  or nothing shows either a consumer or a loss, as after a purge.
 - **done elsewhere**: such consumers acknowledged as many as are missing (or more, if none can be lost), and received
   none with automatic acknowledgements.
 - **handed over**: everything else. If such consumers do both, or a worker crashes in the meantime, the counts do not
@@ -68,7 +69,7 @@ def fate_of(missing: int, clues: Clues) -> Kind:
     if clues.others is None:
         return Kind.VANISHED
     if not clues.others:
-        return Kind.LOST if clues.can_be_lost else Kind.HANDED_OVER
+        return Kind.LOST if clues.can_be_lost else Kind.VANISHED
     # If a task can be lost, surplus acknowledgements may belong to messages that the lab did not publish.
     enough = clues.acknowledged == missing or (clues.acknowledged > missing and not clues.can_be_lost)
     return Kind.DONE_ELSEWHERE if enough and not clues.automatic else Kind.HANDED_OVER

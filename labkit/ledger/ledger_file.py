@@ -8,8 +8,9 @@ import os
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 from itertools import islice
+from numbers import Integral
 from pathlib import Path
-from typing import Any, TextIO, TypeVar
+from typing import Any, Literal, TextIO, TypeVar, get_args, get_origin, get_type_hints
 
 from labkit.base import checks
 from labkit.base.shared_files import replace_file
@@ -20,17 +21,24 @@ from labkit.ledger.lab_actions import Action, Cleanup, LabAction
 from labkit.ledger.ledger import Ledger
 from labkit.ledger.notices import Notice, NoticeKind
 from labkit.ledger.queue_depths import QueueDepths
-from labkit.ledger.routing import QueueSettings, Routing, Subscription
+from labkit.ledger.roster import Roster
+from labkit.ledger.routing import QueueSettings, Routing
+from labkit.ledger.worker_setup import Change, Subscription, WorkerSetup
 from labkit.tasks import Task
 from labkit.tasks.task import MAX_PRIORITY
 
 # 1 had no delivery numbers, 2 had fewer kinds of events, 3 had no unpublished tasks, gaps, queue depths or
-# routing, and 4 had no probed programs, notices or labels.
-FORMAT = 5
+# routing, 4 had no probed programs, notices or labels, and 5 had only a subscription for each worker's name.
+FORMAT = 6
 LONGEST_LINE = 100_000_000  # characters; the broker's counts of a long run with many workers are one line
 PREFETCH_RANGE = (0, 65_535)
 PRIORITY_RANGE = (-(2**31), 2**31 - 1)  # of a consumer
 T = TypeVar("T")
+_SETUP_TYPES = {
+    name: wanted
+    for name, wanted in get_type_hints(WorkerSetup).items()
+    if name not in ("subscription", "changes")
+}
 
 
 def to_lines(ledger: Ledger) -> Iterator[str]:
@@ -42,19 +50,18 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
     cleanup = ledger.cleanup
     count = len(ledger)  # before the tasks are listed, so that every task of these events is among them
     depths = None if ledger.depths is None else asdict(ledger.depths)
-    subscriptions = ledger.routing.subscriptions.copy()
     header = {
         "ledger": FORMAT,
         "started_at": ledger.started_at,
         "gaps": ledger.gaps,
         "depths": depths,
-        "subscriptions": {worker: _subscription_fields(how) for worker, how in subscriptions.items()},
+        "workers": [asdict(setup) for setup in ledger.routing.roster],
         "queues": {name: asdict(settings) for name, settings in ledger.routing.queues.copy().items()},
         "actions": [[round(time, 6), what.value, client] for time, what, client in ledger.actions],
         "notices": [[kind.value, program, detail] for kind, program, detail in ledger.notices],
         "cleanup": None if cleanup is None else [round(cleanup.time, 6), cleanup.event_count],
     }
-    yield json.dumps(header)
+    yield json.dumps(header, default=_plain_number)
     unrecorded = [task.id for task in ledger.unrecorded_tasks()]
     for task_id in dict.fromkeys([*ledger.task_ids(), *unrecorded]):
         fields = _task_fields(ledger, task_id)
@@ -85,20 +92,9 @@ def _task_fields(ledger: Ledger, task_id: str) -> dict[str, Any]:
     return fields
 
 
-def _subscription_fields(subscription: Subscription) -> dict[str, Any]:
-    fields: dict[str, Any] = {
-        "queues": subscription.queues,
-        "prefetch": subscription.prefetch,
-        "priority": subscription.priority,
-        "polls": subscription.polls,
-    }
-    if subscription.concurrency > 1:
-        fields["concurrency"] = subscription.concurrency
-    if subscription.prefetches:
-        fields["prefetches"] = subscription.prefetches
-    if subscription.priorities:
-        fields["priorities"] = subscription.priorities
-    return fields
+def _plain_number(number: Any) -> float:
+    """Convert a setting that was given as a NumPy number or a fraction."""
+    return int(number) if isinstance(number, Integral) else float(number)
 
 
 def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
@@ -139,7 +135,8 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
                 started_at = _finite(entry["started_at"])
                 gaps = [str(gap) for gap in entry.get("gaps", ())]
                 depths = _depths(entry.get("depths"))
-                routing.subscriptions = _subscriptions(entry)
+                routing.roster = _roster(entry)
+                routing.subscriptions.update(_subscriptions(entry))
                 routing.queues = _queues(entry)
                 actions.extend(_actions(entry))
                 notices.extend(_notices(entry))
@@ -217,7 +214,42 @@ def _read_route(entry: dict[str, Any], routing: Routing) -> None:
         routing.add_task(entry["task"], queue, persistent, priority)
 
 
+def _roster(header: dict[str, Any]) -> Roster:
+    saved: list[Any] = _field(header, "workers", [])
+    return Roster(map(_worker, saved))
+
+
+def _worker(saved: Any) -> WorkerSetup:
+    """Return a worker's record from its entry in the header."""
+    _require(isinstance(saved, dict), "a worker is not an object")
+    values = {name: _typed(name, saved.get(name), wanted) for name, wanted in _SETUP_TYPES.items()}
+    if saved.get("subscription") is not None:
+        values["subscription"] = _subscription(saved["subscription"])
+    changes = []
+    for time, name, value in saved.get("changes", ()):
+        changes.append(Change(_finite(time), name, _typed(name, value, _SETUP_TYPES[name])))
+    return WorkerSetup(**values, changes=tuple(changes))
+
+
+def _typed(name: str, value: Any, wanted: Any) -> Any:
+    """Return the value of a worker's field, which must fit the annotation ``wanted``."""
+    options = get_args(wanted)
+    if type(None) in options:
+        return None if value is None else _typed(name, value, options[0])
+    if get_origin(wanted) is tuple and isinstance(value, list):
+        return tuple(_typed(name, part, options[0]) for part in value)
+    if get_origin(wanted) is Literal:
+        fits = value in options
+    elif wanted in (int, float):
+        fits = type(value) in (int, wanted) and _finite(value) >= 0
+    else:
+        fits = type(value) is wanted
+    _require(fits, f"a worker's field {name!r} has an invalid value")
+    return value
+
+
 def _subscriptions(header: dict[str, Any]) -> dict[str, Subscription]:
+    """Return all that formats 4 and 5 say about the workers."""
     saved: dict[str, Any] = _field(header, "subscriptions", {})
     return {worker: _subscription(fields) for worker, fields in saved.items()}
 

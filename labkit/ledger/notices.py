@@ -21,6 +21,7 @@ class NoticeKind(Enum):
     PREFETCH_ELSEWHERE = "prefetch elsewhere"  # basic_qos on a channel without a consumer: the count
     POLLS = "polls"  # it calls basic_get instead of subscribing
     LATE_EXCEPTION = "late exception"  # in a callback that had finished or answered: the exception
+    LISTENER_FAILED = "listener failed"  # of a built-in worker: the exception
 
 
 class Notice(NamedTuple):

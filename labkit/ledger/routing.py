@@ -2,78 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import TYPE_CHECKING
+
+from labkit.ledger.roster import Roster, Subscriptions
+from labkit.ledger.worker_setup import Subscription as Subscription
 
 if TYPE_CHECKING:
     from labkit.management.api_objects import Queue
 
 MAX_TASKS = 20_000  # a tap may run for days
 MAX_QUEUES = 1000
+# Of a quorum queue, since RabbitMQ 4.0: https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling
+DEFAULT_DELIVERY_LIMIT = 20
 DROPPING_SETTINGS = ("message-ttl", "max-length", "max-length-bytes")
-
-
-@dataclass(frozen=True)
-class Subscription:
-    """How a worker receives its tasks.
-
-    ``queue``        its first queue; "" if that isn't known
-    ``prefetch``     the prefetch count of each of its consumers, or the most generous one if they differ; 0 means no
-                     limit, and doesn't apply if it polls
-    ``queues``       all of its queues
-    ``priority``     its consumer priority; None if it has none, or if its consumers differ
-    ``polls``        True if it calls ``basic_get`` instead of subscribing
-    ``concurrency``  its number of slots; 1 if that isn't known
-    ``prefetches``   the prefetch count for each of the ``queues``; empty unless they differ
-    ``priorities``   the consumer priority for each of the ``queues``; empty unless they differ
-    """
-
-    queue: str
-    prefetch: int
-    queues: tuple[str, ...] = ()
-    priority: int | None = None
-    polls: bool = False
-    concurrency: int = 1
-    prefetches: tuple[int, ...] = ()
-    priorities: tuple[int | None, ...] = ()
-
-    def __post_init__(self) -> None:
-        if self.queue and not self.queues:
-            object.__setattr__(self, "queues", (self.queue,))
-
-    @classmethod
-    def of_consumers(
-        cls,
-        queues: Sequence[str],
-        prefetches: Sequence[int],
-        priorities: Sequence[int | None],
-        *,
-        polls: bool = False,
-        concurrency: int = 1,
-    ) -> Subscription:
-        """Return the subscription of a worker that has this prefetch count and this priority on each queue."""
-        same_prefetch = len(set(prefetches)) == 1
-        same_priority = len(set(priorities)) == 1
-        return cls(
-            queue=queues[0],
-            prefetch=max(prefetches) if all(prefetches) else 0,
-            queues=tuple(queues),
-            priority=priorities[0] if same_priority else None,
-            polls=polls,
-            concurrency=concurrency,
-            prefetches=() if same_prefetch else tuple(prefetches),
-            priorities=() if same_priority else tuple(priorities),
-        )
-
-    def prefetch_of(self, queue: str) -> int:
-        """Return the prefetch count of the worker's consumer on this queue; 0 means no limit."""
-        return dict(zip(self.queues, self.prefetches, strict=False)).get(queue, self.prefetch)
-
-    def priority_of(self, queue: str) -> int | None:
-        """Return the priority of the worker's consumer on this queue, or None if it has none."""
-        return dict(zip(self.queues, self.priorities, strict=False)).get(queue, self.priority)
 
 
 @dataclass(frozen=True)
@@ -97,8 +41,13 @@ class Routing:
     transient: set[str] = field(default_factory=set)  # ids of tasks whose messages aren't persistent
     priority_of: dict[str, int] = field(default_factory=dict)  # by task id; of messages that have a priority
     ttl_of: dict[str, float] = field(default_factory=dict)  # by task id; seconds, of messages that expire
-    subscriptions: dict[str, Subscription] = field(default_factory=dict)  # by worker
+    roster: Roster = field(default_factory=Roster)
     queues: dict[str, QueueSettings] = field(default_factory=dict)  # by name
+
+    @property
+    def subscriptions(self) -> Subscriptions:
+        """A view of the roster: what the latest worker with each name consumes from."""
+        return Subscriptions(self.roster)
 
     def add_queue(self, queue: Queue) -> None:
         """Record a queue's settings, or add those that a policy has set since."""

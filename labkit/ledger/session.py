@@ -119,3 +119,15 @@ class Session:
         """
         self._record(kind, None, self.worker, reason)
         self.mode = ""
+
+    def ended(self, kind: Kind, reason: str | None = None) -> None:
+        """Record that the worker is gone for good, and nothing afterward, because another one may take its name."""
+        record = self._record
+        self._record = _record_nothing
+        self._record_all = _record_nothing
+        record(kind, None, self.worker, reason)
+        self.mode = ""
+
+
+def _record_nothing(*_: object) -> None:
+    """Drop an event of a worker that has ended."""

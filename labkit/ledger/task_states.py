@@ -49,6 +49,7 @@ _STATE_OF_MESSAGE = {
     int(Kind.DONE_ELSEWHERE): DONE_ELSEWHERE,
     int(Kind.DEAD_LETTERED): DEAD_LETTERED,  # by the broker itself: expired, or too long in the queue
     int(Kind.REPLAYED): WAITING,
+    int(Kind.COPY_LEFT): WAITING,
     int(Kind.VANISHED): UNKNOWN,
     int(Kind.UNPUBLISHED): UNPUBLISHED,
 }
@@ -444,6 +445,8 @@ class TaskStates:
         worker = self.workers[w]
         if kind == Kind.CONNECTED:
             self._requeue_held(worker, int(Kind.DISCONNECTED), at)  # what it holds was another connection's
+            if worker.state in ("crashed", "stopped"):  # this is its successor
+                worker.paused = False
             worker.state = "connected"
             worker.connections += 1
             worker.change_mode(note or "")

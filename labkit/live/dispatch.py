@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from labkit.faults import speed_factor
 from labkit.lab.lanes import SEPARATOR
 from labkit.ledger import Ledger
-from labkit.results.conditions import Conditions
+from labkit.results.about_values import as_mapping
+from labkit.results.run import Run
 from labkit.tasks import Task
 
 MAX_COLORS = 6  # further groups share one color, as in the charts
@@ -26,20 +26,15 @@ class Dispatch:
     speed_up: float = 1.0  # the workload's seconds per real second
 
     @classmethod
-    def from_about(cls, about: Mapping[str, Any]) -> Dispatch:
-        """Return what a run's description says; a file may have anything there."""
-        arguments = about.get("queue_arguments")
-        single_active = isinstance(arguments, dict) and has_single_active_consumer(arguments.values())
-        speed_up = Conditions.from_about(about).speed_up
-        # A description has only the last speed of each worker.
-        if any(speed_factor(fault.get("what")) != 1 for fault in _records(about, "faults")):
-            return cls(single_active, speed_up=speed_up)
-        speeds = {
-            str(worker.get("name")): worker["speed"]
-            for worker in _records(about, "workers")
-            if isinstance(worker.get("speed"), int | float)
-        }
-        return cls(single_active, speeds, speed_up)
+    def of(cls, run: Run) -> Dispatch:
+        """Return the settings of a finished run."""
+        arguments = as_mapping(run.about.get("queue_arguments"))
+        single_active = has_single_active_consumer(arguments.values())
+        conditions = run.facts.conditions
+        # The picture shows one speed for the whole run.
+        if any(speed_factor(fault.kind) != 1 for fault in run.facts.faults):
+            return cls(single_active, speed_up=conditions.speed_up)
+        return cls(single_active, conditions.final_speeds, conditions.speed_up)
 
 
 def has_single_active_consumer(queue_arguments: Iterable[object]) -> bool:
@@ -54,11 +49,6 @@ def has_single_active_consumer(queue_arguments: Iterable[object]) -> bool:
 def short_name(queue: str) -> str:
     """Return the name of a strategy's queue without its lane: "short" for "lane-1/short"."""
     return queue.split(SEPARATOR, 1)[-1]
-
-
-def _records(about: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
-    records = about.get(name)
-    return [record for record in records if isinstance(record, dict)] if isinstance(records, list) else []
 
 
 class Workload:

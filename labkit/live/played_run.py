@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, WorkerRecord
-from labkit.ledger.routing import Subscription
 from labkit.live.dispatch import Dispatch
 from labkit.live.observations import DeclaredQueue, observations_of
 from labkit.live.picture import Picture
@@ -94,8 +93,9 @@ def _read_settings(run: Run) -> None:
     routing = run.ledger.routing
     queues = run.about.get("queues")
     if "strategy" in run.about or run.facts.conditions.speed_up != 1:
-        seen.dispatch = Dispatch.from_about(run.about)
-    if not seen.queues:
+        seen.dispatch = Dispatch.of(run)
+    # The model doesn't record which queue a task was in.
+    if not seen.queues and not run.facts.conditions.simulated:
         consumed = [queue for subscription in routing.subscriptions.values() for queue in subscription.queues]
         names = list(dict.fromkeys([*routing.queue_of.values(), *consumed]))
         if isinstance(queues, list):  # in the order in which they were declared
@@ -103,7 +103,7 @@ def _read_settings(run: Run) -> None:
         if not names and isinstance(queues, list) and len(queues) == 1:
             names = [str(queues[0])]
         seen.queues.update(dict.fromkeys(names, DeclaredQueue()))
-    workers = run.about.get("workers")
-    for worker in workers if isinstance(workers, list) else ():
-        if isinstance(worker, dict) and isinstance(prefetch := worker.get("prefetch") or 0, int):
-            routing.subscriptions.setdefault(str(worker.get("name")), Subscription("", prefetch))
+    # The ledger of an early release has no subscriptions.
+    for setup in run.team:
+        if setup.subscription is not None:
+            routing.subscriptions.setdefault(setup.name, setup.subscription)

@@ -78,7 +78,8 @@ def _queue_after_outage(survivors: Survivors) -> str:
     # A message may have been on its way from the producer, or to an auto-ack worker.
     if lost_persistent:
         missing = plural(lost_persistent, "persistent message was", "persistent messages were")
-        return f"RabbitMQ is back with its queue, but {missing} lost, probably in transit."
+        doubt = " The panel can't tell which." if kept else ""
+        return f"RabbitMQ is back with its queue, but {missing} lost, probably in transit.{doubt}"
     if kept and lost:
         transient = plural(lost, "transient one")
         return f"RabbitMQ is back. The queue kept {plural(kept, 'message')} and lost {transient}."

@@ -10,6 +10,8 @@ from pika.adapters.blocking_connection import BlockingChannel
 from labkit.errors import QueueMissingError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger, Outcome
+from labkit.ledger.queue_contents import QueueContents
+from labkit.management.api_objects import Queue
 
 CHECK_INTERVAL = 1.0  # seconds; far longer than a message takes from the queue to a worker
 
@@ -60,7 +62,9 @@ class QueueAudit:
             return self._record_losses(waiting, set(), queue_exists=False)
         present = set(waiting)
         if after_outage and ready != len(waiting):
-            present = self._browse() if ready else set()
+            self._ledger.routing.add_queue(Queue(self._queue))
+            certain, guessed = QueueContents(self._ledger, {}, {}).departed(self._queue, ready)
+            present -= {message.task_id for message in certain + guessed}
         return self._record_losses(waiting, present, queue_exists=True)
 
     def count_dropped(self) -> int:
@@ -82,11 +86,3 @@ class QueueAudit:
             self._ledger.record(Kind.LOST, task_id)
         persistent = sum(task_id not in self._ledger.routing.transient for task_id in lost)
         return Survivors(queue_exists, len(waiting) - len(lost), len(lost), persistent)
-
-    def _browse(self) -> set[str]:
-        """Return the IDs of the messages in the queue. RabbitMQ requeues them when the channel closes."""
-        task_ids = set()
-        with self._lab.channel("audit") as channel:
-            while (properties := channel.basic_get(self._queue)[1]) is not None:
-                task_ids.add(str(properties.message_id))
-        return task_ids

@@ -97,7 +97,7 @@ def _measured(run: Run, settings: Settings | None) -> Result:
     strategy = Strategy.from_settings(run.about.get("strategy", {"name": run.name}))
     workload = [task for task in map(run.ledger.task, run.ledger.task_ids()) if task is not None]
     if settings is None:
-        speeds = strategy.team([worker["speed"] for worker in run.about.get("workers", ())] or [1.0])
+        speeds = strategy.team(list(run.facts.conditions.final_speeds.values()) or [1.0])
         pace = run.about.get("seconds_per_dot", 0.0)
     else:
         joined = [1.0 for fault in run.about.get("faults", ()) if fault["what"] == JOIN]

@@ -21,18 +21,19 @@ from labkit.base.log import ignoring
 from labkit.base.waiting import becomes_true
 from labkit.base.words import plural
 from labkit.clients.worker import Worker
-from labkit.clients.worker_settings import option_words
+from labkit.clients.worker_settings import WorkerSettings, option_words
 from labkit.errors import (
     BrokenProgramError,
     LabError,
     ProgramError,
     QueueMissingError,
-    UsageError,
     WaitTimeoutError,
 )
 from labkit.ledger import Ledger
 from labkit.ledger.notices import NoticeKind
+from labkit.ledger.roster import free_names
 from labkit.ledger.task_identity import is_generated
+from labkit.ledger.worker_setup import WorkerSetup, setup_of
 from labkit.programs import program_environment, program_lookup
 from labkit.programs.diagnosis import diagnose_output, failed_to_connect
 from labkit.programs.program import Program
@@ -102,7 +103,16 @@ class Programs:
             "PYTHONPATH": os.pathsep.join(filter(None, path)),
             SERVES: console_python(),
         }
-        return self._start(command, self._names(n, names, "process"), environment, queue, timeout)
+        called = self._names(n, names, "process")
+        in_force = vars(WorkerSettings(**settings))
+
+        def launch(name: str, words: Sequence[str], variables: Mapping[str, str]) -> Program:
+            self._ledger.routing.roster.enroll(
+                setup_of(name, "process", [queue], in_force), self._ledger.now()
+            )
+            return Program(name, words, variables)
+
+        return self._start(command, called, environment, queue, timeout, launch=launch)
 
     def start(
         self,
@@ -134,7 +144,8 @@ class Programs:
             tap._watch_work(self.probes.work)
         if works_one_by_one(words):
             environment[PROGRAM_AT_ONCE] = "1"
-        return self._start(
+        began = self._ledger.now()
+        started = self._start(
             words,
             called,
             environment,
@@ -146,9 +157,34 @@ class Programs:
             if probed
             else Program,
         )
+        # A tap records a program when it subscribes. Without one, the lab knows none of its settings.
+        if consumers is not None and not tapped:
+            for name in called:
+                self._ledger.routing.roster.enroll(WorkerSetup(name, kind="program"), began)
+        return started
+
+    def claim_names(self, wanted: Sequence[str]) -> list[str]:
+        """Return names for new threads or programs: the wanted ones, with a number if a live worker has the name."""
+        exited = [program for program in self.launched if program.exit_code is not None]
+        taken = {program.name for program in self.launched if program not in exited}
+        taken |= {worker.name for worker in self._workers if worker.is_alive() and not worker.has_ended}
+        # A predecessor's last events must be in the record before its name stands for another worker.
+        predecessors = [program for program in exited if program.name not in taken]
+        if predecessors:
+            self._await_disconnection([program for program in predecessors if program.name in wanted])
+            self.probes.work.catch_up()
+            self.probes.work.abandon(predecessors)
+        consumers = {client.name for tap in self._taps for client in tap.open if client.consumers}
+        taken |= consumers - {worker.name for worker in self._workers}
+        names = free_names(wanted, taken)
+        for name in names:
+            self._ledger.routing.roster.vacate(name)
+        others = {name: program for name, program in self.by_name.items() if name not in names}
+        self.by_name = ProgramsByName(others, self._workers)
+        return names
 
     def _names(self, n: int, names: Sequence[str] | None, stem: str) -> Sequence[str]:
-        """Return n names that no other program or worker has: the given ones, or "stem-1", "stem-2", …"""
+        """Return n names that no live program or worker has: like the given ones, or "stem-1", "stem-2", …"""
         checks.whole("count", n, 1, MAX_PROGRAMS)
         others = {*self.by_name, *(worker.name for worker in self._workers)}  # metrics are told apart by name
         if names is None:
@@ -156,16 +192,7 @@ class Programs:
             return [name for name in numbered if name not in others][:n]
         if isinstance(names, str) or not isinstance(names, Sequence) or len(names) != n:
             raise checks.refused("names", names, f"Pass a list of {plural(n, 'name')}, one for each process.")
-        for name in names:
-            checks.text("A name", name)
-        twice = [name for name in names if name in others or names.count(name) > 1]
-        if twice:
-            raise UsageError(
-                f"The name {twice[0]!r} is used twice.",
-                do="Give each process a different name.",
-                field="names",
-            )
-        return names
+        return self.claim_names([checks.text("A name", name) for name in names])
 
     def _environment(
         self, parameters: pika.ConnectionParameters | None, *, relay: bool = True, use_tap: bool = True
@@ -416,7 +443,7 @@ class Programs:
 
     def close(self, timeout: float) -> None:
         """Ask all programs to end, and kill (SIGKILL) those that still run after ``timeout`` seconds."""
-        end(list(self.by_name.values()), timeout)
+        end(list(self.launched), timeout)
         self.probes.close()
         # A tap carries its open connections, and the tasks that they hold, into the next experiment.
         self._await_disconnection(self.launched)

@@ -88,8 +88,8 @@ def _may_be_timing(results: Sequence[Result]) -> bool:
     counts: dict[object, set[int]] = {}
     for result in results:
         if result.facts.faults:
-            manner = (result.settings.get("ack"), result.settings.get("ack_when"))
-            counts.setdefault(str(manner), set()).add(result.done_twice)
+            manner = frozenset((setup.ack, setup.ack_when) for setup in result.run.team)
+            counts.setdefault(manner, set()).add(result.done_twice)
     return {0, 1} in counts.values()
 
 

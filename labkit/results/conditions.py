@@ -1,15 +1,16 @@
-"""Read the conditions of a run from its ``about``, which may be missing, edited or from an earlier release."""
+"""Read the conditions of a run from the records of its workers and from its ``about``."""
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
-from typing import Any, TypeGuard
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
 
 from labkit.base.words import natural
-from labkit.ledger.evidence import MOST_PARALLEL
-from labkit.results.phrases import one_line
+from labkit.ledger import WorkerSetup
+from labkit.results.about_values import as_list, as_mapping, as_numbers, as_positive, as_text
+from labkit.results.team import complete_team
 
 
 @dataclass(frozen=True)
@@ -30,12 +31,8 @@ class Conditions:
         speed_up: How many times as fast as the workload's own clock the run was.
         latency: The one-way delay between the workers and the broker.
         seconds_per_dot: How long one dot was planned to take, or 0 if that is unknown.
-        speeds: The speed of each worker, by name.
-        poll_intervals: How long each polling worker slept when it found no task, by name.
-        workers: The names of the workers that were set up, in order.
-        final_speeds: The speed of each of those workers at the end of the run, by name.
-        planned_crashes: The ``crash_in`` setting of those workers that had one, by name.
-        slots: How many tasks each worker could process at the same time, by name. A missing name means 1.
+        speeds: The initial speed of each worker that a comparison had available, by name. It's empty for other runs.
+        team: The record of each worker, in the order in which they joined.
         is_random: True if the tasks were drawn at random, or if the producer chose their queues, which involves chance.
         program_notes: Sentences about the run's programs, for its explanation.
     """
@@ -54,45 +51,81 @@ class Conditions:
     latency: float
     seconds_per_dot: float
     speeds: Mapping[str, float]
-    poll_intervals: Mapping[str, float]
-    workers: tuple[str, ...]
-    final_speeds: Mapping[str, float]
-    planned_crashes: Mapping[str, int]
-    slots: Mapping[str, int] = field(default_factory=dict)
+    team: tuple[WorkerSetup, ...]
     is_random: bool = False
     program_notes: tuple[str, ...] = ()
 
     @classmethod
-    def from_about(cls, about: Mapping[str, Any]) -> Conditions:
-        """Return the conditions. A field that is missing or has the wrong type gets a neutral value."""
-        speeds = _numbers(about.get("speeds"))
+    def from_about(
+        cls, about: Mapping[str, Any], recorded: Iterable[WorkerSetup] = (), names: Iterable[str] = ()
+    ) -> Conditions:
+        """Return the conditions of a run whose ledger has these ``recorded`` workers, and events with these ``names``.
+
+        A field that is missing or has the wrong type gets a neutral value.
+        """
+        team = complete_team(recorded, names, about)
+        # A worker that the strategy has no use for never starts, but still counts toward the ideal time.
+        speeds = as_numbers(about.get("speeds"))
+        speeds |= {setup.name: setup.speed for setup in team if setup.speed and setup.name in speeds}
         queue_arguments: dict[str, Any] = {}
-        for arguments in _mapping(about.get("queue_arguments")).values():
-            queue_arguments.update(_mapping(arguments))
+        for arguments in as_mapping(about.get("queue_arguments")).values():
+            queue_arguments.update(as_mapping(arguments))
         return cls(
-            title=_text(about.get("title")),
-            description=_text(about.get("description")),
-            focus=_text(about.get("focus")),
-            in_turn=_text(about.get("in_turn")),
-            notes=tuple(filter(None, map(_text, as_list(about.get("notes"))))),
-            program_notes=tuple(filter(None, map(_text, as_list(about.get("program_notes"))))),
-            strategy=_mapping(about.get("strategy")),
+            title=as_text(about.get("title")),
+            description=as_text(about.get("description")),
+            focus=as_text(about.get("focus")),
+            in_turn=as_text(about.get("in_turn")),
+            notes=tuple(filter(None, map(as_text, as_list(about.get("notes"))))),
+            program_notes=tuple(filter(None, map(as_text, as_list(about.get("program_notes"))))),
+            strategy=as_mapping(about.get("strategy")),
             queue_arguments=queue_arguments,
             is_baseline=about.get("baseline") is True,
             busy=about.get("busy") is True,
             simulated=about.get("simulated") is True,
-            speed_up=_positive(about.get("speed_up")) or 1.0,
-            latency=_positive(about.get("latency")),
+            speed_up=as_positive(about.get("speed_up")) or 1.0,
+            latency=as_positive(about.get("latency")),
             # Without the speeds, this is only the lab's default, which the workers may not have used.
-            seconds_per_dot=_positive(about.get("seconds_per_dot")) if speeds else 0.0,
+            seconds_per_dot=as_positive(about.get("seconds_per_dot")) if speeds else 0.0,
             speeds=speeds,
-            poll_intervals=_numbers(about.get("poll_intervals")),
-            workers=tuple(str(_mapping(worker).get("name")) for worker in as_list(about.get("workers"))),
-            final_speeds=_worker_setting(about, "speed"),
-            planned_crashes={name: int(task) for name, task in _worker_setting(about, "crash_in").items()},
-            slots=_slots(about.get("slots")),
+            team=team,
             is_random=about.get("random_workload") is True or about.get("chooses_queues") is True,
         )
+
+    @cached_property
+    def workers(self) -> tuple[str, ...]:
+        """The names of the built-in threads, or of the model's workers, in order."""
+        return tuple(
+            dict.fromkeys(setup.name for setup in self.team if setup.kind in ("thread", "simulated"))
+        )
+
+    @cached_property
+    def final_speeds(self) -> dict[str, float]:
+        """The speed of each worker at the end, by name, unless it's unknown or a predecessor's was different."""
+        speeds: dict[str, float | None] = {}
+        for setup in self.team:
+            speed = setup.history("speed")[-1] if setup.kind else None
+            speeds[setup.name] = speed if speeds.get(setup.name, speed) == speed else None
+        return {name: speed for name, speed in speeds.items() if speed}
+
+    @cached_property
+    def poll_intervals(self) -> dict[str, float]:
+        """How long each polling worker slept when it found no task, by name."""
+        return {setup.name: setup.poll_interval for setup in self.team if setup.poll_interval}
+
+    @cached_property
+    def planned_crashes(self) -> dict[str, int]:
+        """The ``crash_in`` setting of the workers that had one, by name."""
+        return {setup.name: setup.crash_in for setup in self.team if setup.crash_in}
+
+    @cached_property
+    def slots(self) -> dict[str, int]:
+        """The most tasks that each worker could process at the same time, by name. A missing name means 1."""
+        slots: dict[str, int] = {}
+        for setup in self.team:
+            is_listed = setup.slots > 1 or setup.name in self.speeds
+            if is_listed and setup.slots > slots.get(setup.name, 0):
+                slots[setup.name] = setup.slots
+        return slots
 
     def slots_of(self, worker: str) -> int:
         """Return how many tasks this worker could process at the same time."""
@@ -106,38 +139,3 @@ class Conditions:
         """Return the workers in the order in which they were set up, and then the others by name."""
         order = {name: number for number, name in enumerate(self.workers)}
         return sorted(workers, key=lambda name: (order.get(name, len(self.workers)), natural(name)))
-
-
-def is_number(value: object) -> TypeGuard[float]:
-    """Return True for a finite number."""
-    return isinstance(value, int | float) and math.isfinite(value)
-
-
-def as_list(value: object) -> list[Any]:
-    """Return the value if it is a list, or else an empty list."""
-    return value if isinstance(value, list) else []
-
-
-def _mapping(value: object) -> Mapping[str, Any]:
-    return value if isinstance(value, Mapping) else {}
-
-
-def _text(value: object) -> str:
-    return one_line(value) if isinstance(value, str) else ""
-
-
-def _positive(value: object) -> float:
-    return max(0.0, value) if is_number(value) else 0.0
-
-
-def _worker_setting(about: Mapping[str, Any], setting: str) -> dict[str, float]:
-    workers = map(_mapping, as_list(about.get("workers")))
-    return _numbers({str(worker.get("name")): worker.get(setting) for worker in workers})
-
-
-def _slots(value: object) -> dict[str, int]:
-    return {name: int(count) for name, count in _numbers(value).items() if 1 <= count <= MOST_PARALLEL}
-
-
-def _numbers(value: object) -> dict[str, float]:
-    return {name: number for name, number in _mapping(value).items() if _positive(number)}

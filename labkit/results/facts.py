@@ -14,8 +14,8 @@ from labkit.base.words import duration
 from labkit.faults import speed_factor
 from labkit.ledger import Event, Kind, Ledger, Span
 from labkit.ledger.connections import LIFECYCLE, ConnectionTimes, connection_times
-from labkit.ledger.events import RETURNED_AT_ONCE
-from labkit.ledger.evidence import Evidence
+from labkit.ledger.events import RETURNED_AT_ONCE, WHICH_UNKNOWN
+from labkit.ledger.evidence import Evidence, mode_of
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.conditions import Conditions
@@ -58,7 +58,7 @@ class RunFacts:
 
     def __init__(self, ledger: Ledger, about: Mapping[str, Any]) -> None:
         self.ledger = ledger.before_cleanup()
-        self.conditions = _with_recorded_slots(Conditions.from_about(about), ledger)
+        self.conditions = Conditions.from_about(about, ledger.routing.roster, ledger.workers)
         self.counts = self.ledger.counts()
         self.records = self.ledger.worker_records()
         self._about = about
@@ -191,6 +191,11 @@ class RunFacts:
         return sum(attempt.how == "failed" for attempt in self.attempts)
 
     @cached_property
+    def unidentified(self) -> int:
+        """How many tasks left their queue without the lab knowing which. The likeliest ones stand in for them."""
+        return 0 if self.conditions.simulated else list(self.ledger.notes.values()).count(WHICH_UNKNOWN)
+
+    @cached_property
     def done_twice(self) -> list[str]:
         """The IDs of the tasks that were finished or acknowledged more than once."""
         return self.ledger.done_twice() if self.counts.done_twice else []
@@ -206,12 +211,15 @@ class RunFacts:
     @cached_property
     def finishes(self) -> list[Event]:
         """The events that finished a task. Behind a tap, only the acknowledgement shows that."""
-        foreign = {name for name, record in self.records.items() if record.foreign}
-        return [
-            event
-            for event in self.ledger.events({Kind.FINISHED, Kind.ACKNOWLEDGED})
-            if event.kind == Kind.FINISHED or event.worker in foreign
-        ]
+        # A thread can take over a program's name, and the other way around.
+        is_foreign: dict[str | None, bool] = {}
+        finishes = []
+        for event in self.ledger.events({Kind.FINISHED, Kind.ACKNOWLEDGED, Kind.CONNECTED, Kind.CONSUMING}):
+            if event.task_id is None:
+                is_foreign[event.worker] = mode_of(event.note or "").evidence is Evidence.ANSWERS
+            elif event.kind == Kind.FINISHED or is_foreign.get(event.worker):
+                finishes.append(event)
+        return finishes
 
     @cached_property
     def times(self) -> TaskTimes:
@@ -483,13 +491,6 @@ class RunFacts:
     def is_distorted(self) -> bool:
         """True if overhead weighs more than it normally would, because of a busy computer or a speed-up."""
         return self.conditions.speed_up > 1 or self.was_busy
-
-
-def _with_recorded_slots(conditions: Conditions, ledger: Ledger) -> Conditions:
-    """Add the pools that only the ledger knows of, as in a run that is still going on."""
-    subscriptions = ledger.routing.subscriptions.copy()
-    pools = {name: own.concurrency for name, own in subscriptions.items() if own.concurrency > 1}
-    return replace(conditions, slots={**pools, **conditions.slots})
 
 
 def _task_ids(facts: RunFacts, label_of: Callable[[Task], str], labels: frozenset[str]) -> frozenset[str]:

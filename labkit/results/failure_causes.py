@@ -46,7 +46,8 @@ def _lost_with_workers(facts: RunFacts, enough: float) -> str:
 
 def _stranded(facts: RunFacts, enough: float) -> str:
     waiting = facts.ledger.task_ids(Outcome.WAITING)
-    if len(waiting) + facts.counts.in_flight > enough and facts.conditions.strategy.get("ack") == "forgotten":
+    acks = {setup.ack for setup in facts.conditions.team}
+    if len(waiting) + facts.counts.in_flight > enough and acks == {"forgotten"}:
         return "the workers never acknowledged their tasks"
     routing = facts.ledger.routing
     queues = {routing.queue_of.get(task_id) for task_id in waiting}

@@ -10,7 +10,7 @@ from labkit.base.words import called
 from labkit.faults import JOIN, find_fault
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.connections import LIFECYCLE, connection_times
-from labkit.results.conditions import as_list, is_number
+from labkit.results.about_values import as_list, is_number
 from labkit.results.phrases import one_line
 
 OUTAGE = "outage"  # the broker went down, in whatever way

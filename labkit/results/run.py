@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from labkit.base.words import duration, plain, plural
 from labkit.errors import SavedRunError
-from labkit.ledger import Ledger, ledger_file
+from labkit.ledger import Ledger, WorkerSetup, ledger_file
 from labkit.ledger.events import Counts, Outcome
 from labkit.loads import Loads
 from labkit.results.explanation.sentences import explain
@@ -85,6 +85,11 @@ class Run:
     def workers(self) -> list[str]:
         """The names of the workers that took part, in order of first appearance."""
         return list(self.facts.workers)
+
+    @property
+    def team(self) -> tuple[WorkerSetup, ...]:
+        """A record of each worker, with the settings that were in force, in the order in which they joined."""
+        return self.facts.conditions.team
 
     @property
     def makespan(self) -> float:
@@ -192,6 +197,8 @@ class Run:
         summary = f"{', '.join(parts)}; {plural(len(self.workers), 'worker')}"
         if self.makespan or not counts.handed_over:
             summary += f", {duration(self.makespan)}"
+        if self.facts.unidentified:
+            summary += " (the lab can't tell which tasks are still waiting, only how many)"
         return self._labeled(f"{summary}. {warning(counts)}" if counts.problems else summary)
 
     def _labeled(self, text: str) -> str:

@@ -16,10 +16,11 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from labkit.ledger import Kind, Ledger, Span
+from labkit.ledger import Kind, Ledger, Span, WorkerSetup
 from labkit.ledger.connections import ConnectionTimes
 from labkit.ledger.events import Counts
 from labkit.ledger.evidence import Evidence
+from labkit.ledger.roster import Roster
 from labkit.ledger.worker_record import WorkerRecord, separate_lanes
 from labkit.loads import Loads
 from labkit.results.conditions import Conditions
@@ -32,7 +33,7 @@ from labkit.tasks import Task
 from labkit.tasks.schedule import bursts
 
 Seconds = npt.NDArray[np.float64]
-Team = Mapping[str, Mapping[str, Any]]  # the settings of each worker that runs, by name
+Team = Mapping[str, WorkerSetup]  # each worker that runs, by name
 EventRow = tuple[float, Kind, str | None, str | None, str | None, int]
 
 
@@ -100,7 +101,7 @@ class SimulatedFacts(RunFacts):
     def __init__(
         self, about: Mapping[str, Any], workload: SimulatedWorkload, replayed: Replayed, team: Team
     ) -> None:
-        self.conditions = Conditions.from_about(about)
+        self.conditions = Conditions.from_about(about, team.values())
         self.workload = workload
         self.replayed = replayed
         self._about = about
@@ -181,20 +182,21 @@ class SimulatedFacts(RunFacts):
         # The sort is stable, which keeps the steps of a task in order even if they take no time.
         ledger = Ledger.from_events(sorted(self._events(), key=itemgetter(0)))
         ledger.add(self.tasks)
+        ledger.routing.roster = Roster(self._team.values())
         return ledger
 
     def _events(self) -> Iterator[EventRow]:
-        for name, settings in self._team.items():
-            yield 0.0, Kind.CONNECTED, None, name, settings["ack"], 0
+        for name, setup in self._team.items():
+            yield 0.0, Kind.CONNECTED, None, name, setup.ack, 0
         for task_id, arrival in self.arrivals.items():
             yield arrival, Kind.PUBLISHED, task_id, None, None, 0
         for tag, attempt in enumerate(self.attempts, 1):
-            settings = self._team[attempt.worker]
+            setup = self._team[attempt.worker]
             steps = [(attempt.delivered, Kind.DELIVERED), (attempt.started, Kind.STARTED)]
-            if settings["ack"] == "manual" and settings["ack_when"] == "before":
+            if setup.ack == "manual" and setup.ack_when == "before":
                 steps.append((attempt.started, Kind.ACKNOWLEDGED))
             steps.append((attempt.ended, Kind.FINISHED))
-            if settings["ack"] == "manual" and settings["ack_when"] == "after":
+            if setup.ack == "manual" and setup.ack_when == "after":
                 steps.append((attempt.ended, Kind.ACKNOWLEDGED))
             for time, kind in steps:
                 yield time, kind, attempt.task_id, attempt.worker, None, tag

@@ -39,6 +39,7 @@ _EVENT_TEXT = {
     Kind.DONE_ELSEWHERE: "acknowledged by a client that the lab did not observe",
     Kind.IGNORED: "requeued, because the broker closed the channel before it read the acknowledgement",
     Kind.VANISHED: "removed from its queue without being delivered",
+    Kind.COPY_LEFT: "still in a queue, because it was published more than once",
     Kind.UNPUBLISHED: "never published",
     Kind.ABANDONED: "{worker} never finishes it",
 }

@@ -24,7 +24,7 @@ from labkit.ledger.evidence import (
     mode_of,
 )
 from labkit.ledger.notices import NoticeKind
-from labkit.ledger.routing import Subscription
+from labkit.ledger.worker_setup import Subscription, WorkerSetup
 from labkit.tap import amqp_events
 from labkit.tap.attempts import attempt_in
 from labkit.tap.retries import Copy, Original, Publish, Tag
@@ -179,10 +179,16 @@ class ConnectionRecorder:
         queues = tuple(dict.fromkeys(consumer.queue for consumer in consumers))
         slots = min(self._parallel or 1, MOST_PARALLEL)
         prefetch = _largest_prefetch(consumers) or 0
-        if all(consumer.automatic for consumer in consumers):  # it has no effect, but an explanation says so
+        automatic = all(consumer.automatic for consumer in consumers)
+        if automatic:  # the count has no effect, but an explanation says so
             prefetch = max(consumer.prefetch for consumer in consumers)
-        subscription = Subscription(queues[0], prefetch, queues, concurrency=slots)
-        self.recorder.ledger.routing.subscriptions[self.name] = subscription
+        self._record_setup(Subscription(queues[0], prefetch, queues, concurrency=slots), automatic)
+
+    def _record_setup(self, subscription: Subscription | None, automatic: bool) -> None:
+        ack = "automatic" if automatic else "manual"
+        seen = WorkerSetup(self.name, kind="program", subscription=subscription, ack=ack)
+        ledger = self.recorder.ledger
+        ledger.routing.roster.record_consumer(seen, self.pid, ledger.now(), reconnected=not self.is_worker)
 
     def _unsubscribed(self, event: amqp_events.Unsubscribed) -> None:
         self.consumers.pop((event.channel, event.tag), None)
@@ -220,6 +226,8 @@ class ConnectionRecorder:
             return
         if event.redelivered:
             recorder.requeue_held(event.queue, message.fingerprint)
+        if not (event.tag or self.is_worker):  # it fetches with basic_get
+            self._record_setup(None, event.automatic)
         if not (event.tag and self.session.mode) and not self._is_watched(event.tag, event.automatic):
             self._update_mode_of_fetching(event.automatic)
         task_id = recorder.ids.delivered(

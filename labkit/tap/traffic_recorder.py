@@ -168,12 +168,22 @@ class TrafficRecorder:
         """Add a connection; return its name, with a number if another connection has the same one."""
         name = checks.encodable(name)  # it may come from a file name that is not UTF-8
         taken = {connection.name for connection in self._connections}
+        if self._is_connected_thread(name):
+            taken.add(name)
         unique, number = name, 1
         while unique in taken:
             number += 1
             unique = f"{name} {number}"
         self._connections.append(client)
         return unique
+
+    def _is_connected_thread(self, name: str) -> bool:
+        """Return True if a built-in worker has this name, and already has a connection."""
+        setup = self.ledger.routing.roster.present(name)
+        if setup is None or setup.kind != "thread":
+            return False
+        record = self.ledger.worker_records().get(name)
+        return record is not None and record.state == "connected"
 
     def remove_connection(self, client: Client) -> None:
         """Remove a connection that has ended; its name is free again."""

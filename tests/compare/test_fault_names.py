@@ -71,8 +71,9 @@ def test_a_new_speed_fault_needs_only_its_row(factor, model, monkeypatch):
 
     def conclusions(name):
         about = {"faults": [fault(name, "Ada", 0.5)], "workers": [{"name": "Ada", "speed": 2}]}
-        facts = scripted("run", workload(1, 1), [(1, "Ada", 0, 0, 1), (2, "Ada", 1, 1, 4)], **about).facts
-        return facts.plan, disturbances(facts), slower_workers(facts), Dispatch.from_about(about)
+        run = scripted("run", workload(1, 1), [(1, "Ada", 0, 0, 1), (2, "Ada", 1, 1, 4)], **about).run
+        facts = run.facts
+        return facts.plan, disturbances(facts), slower_workers(facts), Dispatch.of(run)
 
     assert conclusions("new") == conclusions(model) != conclusions("cut")
     worker = SimpleNamespace(speed=2.0)

@@ -249,7 +249,7 @@ def test_tasks_lost_in_a_crash_are_not_counted_as_dead_lettered(lab):
         (Clues(0, 0, 3), False, True, Kind.LOST),  # sent to the worker that crashed
         (Clues(0, 0, 3), True, True, Kind.HANDED_OVER),  # or to the other consumer: unknown
         (Clues(), True, True, Kind.HANDED_OVER),  # its last second may never be counted
-        (Clues(), False, False, Kind.HANDED_OVER),  # no worker crashed
+        (Clues(), False, False, Kind.VANISHED),  # no worker crashed
         (Clues(can_be_lost=True), False, False, Kind.LOST),
         (Clues(moved=3), False, False, Kind.DEAD_LETTERED),
         (Clues(moved=2), False, False, Kind.VANISHED),  # unknown which
@@ -262,7 +262,7 @@ def test_tasks_lost_in_a_crash_are_not_counted_as_dead_lettered(lab):
         (Clues(0, 2, 1), True, False, Kind.HANDED_OVER),
         (None, False, True, Kind.LOST),
         (None, True, True, Kind.HANDED_OVER),
-        (None, False, False, Kind.HANDED_OVER),
+        (None, False, False, Kind.VANISHED),
     ],
 )
 def test_the_clues_decide_what_happened_to_three_missing_tasks(clues, others, dropped, kind):
@@ -337,7 +337,7 @@ def test_one_late_answer_from_the_broker_does_not_prove_that_nothing_more_will_h
     lab.publish(queue, tasks.equal(1))
     monkeypatch.setattr(completion, "time", SimpleNamespace(monotonic=lambda: clock.now, sleep=time.sleep))
     monkeypatch.setattr(MissingTasks, "ready_messages", ready_messages)
-    monkeypatch.setattr(MissingTasks, "record", lambda missing: None)
+    monkeypatch.setattr(MissingTasks, "record", lambda *_: None)
     lab.finish()
     assert checks == [0.0, 0.0, 2 * completion.IDLE_TIME]
 

@@ -7,7 +7,7 @@ import pytest
 
 from labkit import tasks
 from labkit.errors import SavedRunError
-from labkit.ledger import Kind, Ledger, ledger_file
+from labkit.ledger import Kind, Ledger, WorkerSetup, ledger_file
 from labkit.ledger.routing import Routing, Subscription
 
 pytestmark = pytest.mark.quick
@@ -42,7 +42,8 @@ def random_ledger(rng):
 def load_with(place, field, value):
     """Return a saved ledger in which one field of the "header", a "subscription" or a "task" was replaced."""
     header, task, *rest = map(json.loads, ledger_file.to_lines(random_ledger(random.Random(1))))
-    places = {"header": header, "subscription": header["subscriptions"]["ada"], "task": task}
+    worker = header["workers"][0]
+    places = {"header": header, "worker": worker, "subscription": worker["subscription"], "task": task}
     places[place][field] = value
     return ledger_file.from_lines(map(json.dumps, [header, task, *rest]))
 
@@ -77,6 +78,12 @@ def test_a_file_without_them_opens(file_format):
     [
         ("header", "subscriptions", []),
         ("header", "subscriptions", {"ada": "jobs"}),
+        ("header", "workers", ["ada"]),
+        ("worker", "name", None),
+        ("worker", "kind", "robot"),
+        ("worker", "speed", "fast"),
+        ("worker", "crash_in", 1.5),
+        ("worker", "changes", [[1.0, "speed", -1]]),
         ("subscription", "queues", "jobs"),
         ("subscription", "queues", [7]),
         ("subscription", "prefetch", -1),
@@ -100,7 +107,8 @@ def test_a_damaged_field_is_refused_with_its_line(place, field, value):
 def test_any_value_is_either_refused_or_can_be_saved_again():
     fields = [("task", field) for field in TASK_FIELDS]
     fields += [("subscription", field) for field in SUBSCRIPTION_FIELDS]
-    for place, field in [*fields, ("header", "subscriptions")]:
+    fields += [("worker", field) for field in vars(WorkerSetup(""))]
+    for place, field in [*fields, ("header", "subscriptions"), ("header", "workers")]:
         for value in JUNK:
             try:
                 ledger = load_with(place, field, value)
@@ -110,5 +118,6 @@ def test_any_value_is_either_refused_or_can_be_saved_again():
 
 
 def test_every_queue_of_a_worker_is_in_use():
-    routing = Routing(subscriptions={"ada": Subscription("a", 1, ("a", "b")), "ben": Subscription("c", 1)})
+    routing = Routing()
+    routing.subscriptions.update({"ada": Subscription("a", 1, ("a", "b")), "ben": Subscription("c", 1)})
     assert [routing.uses(queue) for queue in "abcd"] == [True, True, True, False]

@@ -376,8 +376,6 @@ INVALID = [
     ({"count": True}, "count can't be True"),
     ({"count": 2, "names": ["a"]}, "names can't be"),
     ({"count": 2, "names": "ab"}, "names can't be 'ab'"),
-    ({"count": 2, "names": ["a", "a"]}, "'a' is used twice"),
-    ({"names": ["worker-1"]}, "'worker-1' is used twice"),
     ({"names": [""]}, "A name can't be ''"),
     ({"timeout": -1}, "timeout can't be -1"),
 ]

@@ -249,9 +249,9 @@ def test_conditions_are_read_from_the_runs_description():
     about["queue_arguments"] = {"first": {"a": 1}, "second": {"b": 2}}
     about["workers"] = [{"name": "Zoe", "speed": 2, "crash_in": None}, {"name": "Ada", "crash_in": 3}]
     assert Conditions.from_about(about).in_order(["w10", "Ada", "w9", "Zoe"]) == ["Zoe", "Ada", "w9", "w10"]
-    assert vars(Conditions.from_about(about)) == {
+    expected = {
         "workers": ("Zoe", "Ada"),
-        "final_speeds": {"Zoe": 2},
+        "final_speeds": {"Zoe": 2, "Ada": 0.5},
         "planned_crashes": {"Ada": 3},
         "slots": {"Ada": 4},
         "simulated": False,
@@ -266,6 +266,7 @@ def test_conditions_are_read_from_the_runs_description():
         "busy": True,
         "queue_arguments": {"a": 1, "b": 2},
     }
+    assert {name: getattr(Conditions.from_about(about), name) for name in expected} == expected
 
 
 @pytest.mark.parametrize("junk", [None, -1, math.inf, math.nan, [None], {"Ada": "fast"}, {"Ada": 0}])

@@ -7,13 +7,17 @@ from typing import Any
 
 import numpy as np
 
+from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.layout import ROUTING_SEED, Layout
 from labkit.compare.model.dispatch import BROKER_DELAY, dispatch
 from labkit.compare.model.routing import Router
 from labkit.compare.model.topology import ModelTopology
 from labkit.compare.strategy import Strategy
+from labkit.ledger.roster import Roster
+from labkit.ledger.worker_setup import setup_of
 from labkit.results.simulated import Replayed, SimulatedRun, SimulatedWorkload
 from labkit.results.strategy_result import Result
+from labkit.results.team import about_team
 
 
 def replay(
@@ -53,9 +57,19 @@ def simulated_result(
     about: Mapping[str, Any],
 ) -> Result:
     """Return a replay's result. ``speeds`` is by worker name, and ``about`` describes the comparison."""
-    roles = dict(zip(speeds, zip(layout.subscriptions, layout.worker_settings, strict=True), strict=True))
-    # As in a race, a worker without a queue isn't started.
-    team = {name: settings for name, (queues, settings) in roles.items() if queues}
+    defaults = {
+        **vars(WorkerSettings()),
+        "seconds_per_dot": workload.pace,
+        "latency": about.get("latency", 0.0),
+    }
+    roster = Roster()
+    for name, queues, settings in zip(speeds, layout.subscriptions, layout.worker_settings, strict=True):
+        # As in a race, a worker without a queue isn't started.
+        if queues:
+            roster.enroll(
+                setup_of(name, "simulated", queues, {**defaults, "speed": speeds[name], **settings}), 0.0
+            )
+    team = {setup.name: setup for setup in roster}
     conditions = {
         **about,
         "simulated": True,
@@ -63,12 +77,7 @@ def simulated_result(
         "queue_arguments": {name: dict(arguments) for name, arguments in layout.queues.items()},
         "seconds_per_dot": workload.pace,
         "speeds": dict(speeds),
-        "slots": {name: settings.get("concurrency", 1) for name, settings in team.items()},
-        "poll_intervals": {
-            name: settings["poll_interval"]
-            for name, settings in team.items()
-            if settings.get("poll_interval")
-        },
+        **about_team(roster, compared=True),
         "notes": [*about.get("notes", ()), *layout.notes],
     }
     if layout.is_chosen_live:

@@ -55,6 +55,7 @@ _SENTENCES = {
         " time is up, even if it's persistent"
     ),
     Removal.QUEUE_EMPTIED: "A client purged or deleted the queue that held {tasks}",
+    Removal.QUEUE_GONE: "The queue for {tasks} no longer existed at the end of the run",
     Removal.REFUSED: "RabbitMQ didn't accept {tasks} from the producer",
     Removal.UNKNOWN: "The lab can't tell why {tasks} left the queue",
 }

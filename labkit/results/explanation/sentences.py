@@ -43,9 +43,14 @@ def explain(facts: RunFacts) -> list[str]:
         causes += [*dispatch_causes.dispatch(facts), *dispatch_causes.idleness(facts)]
     # These limit what the other sentences mean, so they are never left out.
     caveats = list(leftover_causes.unseen_work(facts))
+    if facts.unidentified:
+        caveats.append(
+            "RabbitMQ reports only how many messages are left, so the lab can't tell which ones, and its tables and"
+            " pictures show the likeliest"
+        )
     if problems := facts.counts.problems:
         caveats.append(f"These numbers may be incomplete, because {as_plain_text(problems[0]).rstrip('.')}")
-    causes = causes[: MAX_SENTENCES - 1 - len(caveats)]
+    causes = causes[: max(0, MAX_SENTENCES - 1 - len(caveats))]
     opening = _opening(facts, MAX_SENTENCES - len(causes) - len(caveats))
     if not any(dispatch_causes.LOWER_SPEED in cause for cause in causes):
         causes += surprises.slow_worker(facts)

@@ -31,7 +31,12 @@ class Sharing:
 
     def __init__(self, facts: RunFacts) -> None:
         self._facts = facts
-        self._subscriptions = facts.ledger.routing.subscriptions
+        self._subscriptions = facts.ledger.routing.subscriptions.copy()
+        # No single setting explains the share of a worker that was restarted with different ones.
+        for setup in facts.ledger.routing.roster:
+            latest = facts.ledger.routing.roster.named(setup.name)[-1]
+            if (setup.subscription, setup.ack) != (latest.subscription, latest.ack):
+                self._subscriptions.pop(setup.name, None)
         self._delivered = [trail for trail in facts.once(trails_of) if trail.deliveries]
         self.subscribed = dict.fromkeys(facts.workers, -inf)
         for worker, times in facts.ledger.connection_times().items():

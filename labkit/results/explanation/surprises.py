@@ -50,6 +50,8 @@ def mistakes(facts: RunFacts) -> Iterator[str]:
             f"{names(programs)} subscribed to {queue_names([queue])} more than once, and every call to"
             " `basic_consume` adds a consumer with its own turn and its own prefetch limit"
         )
+    for error, workers in list(_notices(facts, NoticeKind.LISTENER_FAILED).items())[:MAX_ERRORS]:
+        yield f"The `listener` or `on_event` function of {names(workers)} raised `{as_plain_text(error)}`"
     yield from _closed_producers(facts)
     for error, programs in _notices(facts, NoticeKind.EXITED).items():
         if error.startswith("exit status"):

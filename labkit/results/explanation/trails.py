@@ -9,15 +9,14 @@ from enum import Enum, auto
 from math import inf
 
 from labkit.ledger import Kind, Outcome
-from labkit.ledger.routing import QueueSettings
+from labkit.ledger.events import QUEUE_GONE
+from labkit.ledger.routing import DEFAULT_DELIVERY_LIMIT, QueueSettings
 from labkit.ledger.task_states import DISCONNECTS
 from labkit.ledger.worker_record import Delivery
 from labkit.results.explanation.departures import deliveries_of, departures_of
 from labkit.results.explanation.wording import TaskWords
 from labkit.results.facts import RunFacts
 
-# Of a quorum queue, since RabbitMQ 4.0: https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling
-DEFAULT_DELIVERY_LIMIT = 20
 _GONE = (Outcome.LOST, Outcome.DEAD_LETTERED, Outcome.UNKNOWN)
 _EXITS = (Kind.LOST, Kind.VANISHED, Kind.DEAD_LETTERED, Kind.NACKED)
 
@@ -38,6 +37,7 @@ class Removal(Enum):
     EXPIRED = auto()
     QUEUE_LIMIT = auto()
     QUEUE_EMPTIED = auto()
+    QUEUE_GONE = auto()
     REFUSED = auto()
     UNKNOWN = auto()
 
@@ -97,7 +97,8 @@ def trails_of(facts: RunFacts) -> list[Trail]:
 
 def words_for(facts: RunFacts, trails: Iterable[Trail]) -> TaskWords:
     """Return the words that refer to these tasks."""
-    return TaskWords([facts.ledger.label(trail.task_id) for trail in trails])
+    labels = [facts.ledger.label(trail.task_id) for trail in trails]
+    return TaskWords(labels, named=not facts.unidentified)
 
 
 def trails_behind(facts: RunFacts, deliveries: Iterable[Delivery]) -> list[Trail]:
@@ -157,10 +158,13 @@ def _removal_by_broker(facts: RunFacts, trail: Trail) -> Removal:
     )
     if settings.type == "quorum" and returns == delivery_limit(settings) + 1:
         return Removal.DELIVERY_LIMIT
+    last_seen = trail.deliveries[-1].delivered if trail.deliveries else trail.published
+    had_outage = _outage_between(facts, last_seen, trail.exit_time)
+    if trail.exit_note == QUEUE_GONE and (settings.durable or not had_outage):
+        return Removal.QUEUE_GONE
     if settings.drops_by:
         return Removal.QUEUE_LIMIT
-    last_seen = trail.deliveries[-1].delivered if trail.deliveries else trail.published
-    if trail.outcome is Outcome.DEAD_LETTERED or not _outage_between(facts, last_seen, trail.exit_time):
+    if trail.outcome is Outcome.DEAD_LETTERED or not had_outage:
         return Removal.UNKNOWN
     if not settings.durable:
         return Removal.NON_DURABLE_QUEUE

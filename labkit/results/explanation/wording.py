@@ -60,7 +60,8 @@ def queue_names(queues: Iterable[str | None], conjunction: str = "and") -> str:
 class TaskWords:
     """Some tasks, which read "task 3", "tasks 3 and 5" or "7 tasks", and the words that agree with them."""
 
-    def __init__(self, labels: Sequence[str]) -> None:
+    def __init__(self, labels: Sequence[str], *, named: bool = True) -> None:
+        self._named = named
         self._labels = labels
         self.it = self.choose("it", "them")
         self.they = self.choose("it", "they")
@@ -77,7 +78,7 @@ class TaskWords:
         return sentence_case(str(self))
 
     def __str__(self) -> str:
-        if len(self._labels) > MAX_NAMED or len(set(self._labels)) < len(self._labels):
+        if not self._named or len(self._labels) > MAX_NAMED or len(set(self._labels)) < len(self._labels):
             return plural(len(self._labels), "task")
         return f"{self.choose('task', 'tasks')} {listed([as_plain_text(label) for label in self._labels])}"
 

@@ -1,0 +1,39 @@
+"""Read values from a run's ``about``, where a file or a user may have put anything."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any, TypeGuard
+
+from labkit.results.phrases import one_line
+
+
+def is_number(value: object) -> TypeGuard[float]:
+    """Return True for a finite number."""
+    return isinstance(value, int | float) and math.isfinite(value)
+
+
+def as_list(value: object) -> list[Any]:
+    """Return the value if it is a list, or else an empty list."""
+    return value if isinstance(value, list) else []
+
+
+def as_mapping(value: object) -> Mapping[str, Any]:
+    """Return the value if it is a mapping, or else an empty one."""
+    return value if isinstance(value, Mapping) else {}
+
+
+def as_text(value: object) -> str:
+    """Return a string as one line, and "" for anything else."""
+    return one_line(value) if isinstance(value, str) else ""
+
+
+def as_positive(value: object) -> float:
+    """Return the value if it is a positive number, or else 0."""
+    return max(0.0, value) if is_number(value) else 0.0
+
+
+def as_numbers(value: object) -> dict[str, float]:
+    """Return a mapping's entries that are positive numbers."""
+    return {name: number for name, number in as_mapping(value).items() if as_positive(number)}
