@@ -36,6 +36,10 @@ def _explained_elsewhere(facts: RunFacts) -> set[Delivery]:
     for cause, trails in facts.once(removals_of).items():
         for trail in trails:
             explained.update(trail.deliveries if cause is Removal.DELIVERY_LIMIT else trail.deliveries[-1:])
+    # A task that was finished counts as done even if its message was then lost, instead of being requeued.
+    for trail in facts.once(trails_of):
+        if trail.exit is Kind.LOST and trail.deliveries and trail.deliveries[-1].delivered < trail.exit_time:
+            explained.add(trail.deliveries[-1])
     return explained
 
 

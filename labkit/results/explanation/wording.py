@@ -27,7 +27,7 @@ _LESSON_WORKERS = {"Ada": _SHE, "Ben": _HE, "Cleo": _SHE, "Dev": _HE}
 
 def pronouns(worker: str) -> Pronouns:
     """Return a worker's pronouns. Any worker that isn't one of the lessons' characters is "it"."""
-    return _LESSON_WORKERS.get(worker, Pronouns("it", "it", "its"))
+    return _LESSON_WORKERS.get(worker.partition(" (")[0], Pronouns("it", "it", "its"))
 
 
 def as_plain_text(text: str) -> str:
