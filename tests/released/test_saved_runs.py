@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from labkit import charts
+from labkit.compare import Study
 from labkit.ledger.lab_actions import Action
 from labkit.playground import saved_comparison
 from labkit.results.run import Run
@@ -49,6 +50,8 @@ SAVED = {
     "comparison-0.7/2-prefetch-1": ({"worker-1": 5, "worker-2": 5}, {"published": 10, "done": 10}),
     "comparison-0.7.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
     "comparison-0.7.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
+    "comparison-0.8/1-prefetch-1": ({"worker-1": 2, "worker-2": 10}, {"published": 12, "done": 12}),
+    "comparison-0.8/2-random": ({"worker-1": 4, "worker-2": 7}, {"published": 12, "done": 11, "waiting": 1}),
     "comparison-0.8.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
     "comparison-0.8.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
 }
@@ -94,7 +97,7 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
     assert_same_numbers(before, now)
 
 
-@pytest.mark.parametrize("release", ["0.6", "0.7", "0.8.0"])
+@pytest.mark.parametrize("release", ["0.6", "0.7", "0.8", "0.8.0"])
 def test_a_comparison_of_a_release_opens_with_the_same_table(release, tmp_path):
     folder = FOLDER / f"comparison-{release}"
     results = saved_comparison.read(folder).results
@@ -126,3 +129,12 @@ def assert_same_numbers(before, now):
 def test_the_settings_of_a_saved_comparison_still_produce_its_program(folder):
     saved = saved_comparison.read(folder)
     assert saved.settings.code(saved.happened) == (folder / "program.py").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(("release", "has_seeds"), [("0.7", False), ("0.8", True)])
+def test_a_study_of_a_release_opens_with_the_same_table(release, has_seeds, tmp_path):
+    folder = FOLDER / f"study-{release}"
+    study = Study.load(folder)
+    assert (study.summary is None) == has_seeds
+    table, *_ = study.save(tmp_path)
+    assert_same_numbers(rows(folder / "curves.csv"), rows(table))

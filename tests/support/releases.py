@@ -16,7 +16,7 @@ import pytest
 from labkit.lesson.kept_programs import keep
 
 ROOT = Path(__file__).parents[2]
-RELEASES = ("3363bc8", "f10d172", "db893c2", "012149a", "f97ec51c", "52f9be41", "634a50d2")
+RELEASES = ("3363bc8", "f10d172", "db893c2", "012149a", "f97ec51c", "52f9be41", "634a50d2", "b42f82c3")
 WRITES, KEEPS = "%%writefile ", "%%keep "
 
 
