@@ -24,7 +24,7 @@ Result = TypeVar("Result")
 def replace_file(draft: Path, target: Path) -> None:
     """Move ``draft`` over ``target`` atomically. If that fails, delete the draft and raise OSError."""
     try:
-        _retry_conflicts(lambda: draft.replace(target))
+        retry_conflicts(lambda: draft.replace(target))
     except OSError:
         draft.unlink(missing_ok=True)
         raise
@@ -43,10 +43,11 @@ def write_if_changed(path: Path, content: bytes) -> None:
 
 def read_shared(path: Path) -> str:
     """Return the text of a UTF-8 file that another process may be replacing. Raises OSError if it can't be read."""
-    return _retry_conflicts(lambda: path.read_text(encoding="utf-8"))
+    return retry_conflicts(lambda: path.read_text(encoding="utf-8"))
 
 
-def _retry_conflicts(operation: Callable[[], Result]) -> Result:
+def retry_conflicts(operation: Callable[[], Result]) -> Result:
+    """Return the result of a file operation, which is repeated while Windows says that the file is in use."""
     deadline = time.monotonic() + CONFLICT_TIMEOUT
     while True:
         try:

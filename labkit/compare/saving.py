@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
+from labkit.results import saved_folder
 from labkit.results.comparison import Comparison
-from labkit.results.comparison_folder import TABLE_FILE, run_file
+from labkit.results.comparison_folder import KIND, TABLE_FILE, run_file
 
 # The file name of each chart, by its title in ``charts.comparison_charts``
 CHART_FILES = {
@@ -20,21 +21,25 @@ CHART_FORMATS = ("png", "svg")
 
 
 def save(comparison: Comparison, directory: str | Path) -> list[Path]:
-    """Write a comparison's runs, table and charts to a folder, and return the paths of the files."""
+    """Write a comparison's runs, table and charts to a folder, and return the paths of the files.
+
+    If this is interrupted while it replaces an earlier comparison, the folder loads as either the old comparison or the
+    new one. Your own files in the folder are left alone.
+    """
     from labkit import charts  # imports matplotlib, which most callers don't need
 
     directory = Path(directory)
-    directory.mkdir(parents=True, exist_ok=True)
     labels = [result.name for result in comparison]
-    files = [directory / name for name in file_names(labels, simulated=comparison.simulated)]
-    for result, path in zip(comparison, files, strict=False):
-        result.run.save(path)
-    comparison.to_csv(directory / TABLE_FILE)
-    for title, draw in charts.comparison_charts(comparison).items():
-        chart = draw()
-        for extension in CHART_FORMATS:
-            (directory / f"{CHART_FILES[title]}.{extension}").write_bytes(charts.to_bytes(chart, extension))
-    return files
+    names = file_names(labels, simulated=comparison.simulated)
+    with saved_folder.replacing(directory, KIND) as draft:
+        for result, name in zip(comparison, names, strict=False):
+            result.run.save(draft / name)
+        comparison.to_csv(draft / TABLE_FILE)
+        for title, draw in charts.comparison_charts(comparison).items():
+            chart = draw()
+            for extension in CHART_FORMATS:
+                (draft / f"{CHART_FILES[title]}.{extension}").write_bytes(charts.to_bytes(chart, extension))
+    return [directory / name for name in names]
 
 
 def file_names(labels: Iterable[str], *, simulated: bool = False) -> list[str]:

@@ -14,6 +14,8 @@ from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
 from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.settings import Settings
+from labkit.results import saved_folder
+from labkit.results.comparison_folder import KIND, listed_runs
 from labkit.results.run import Run
 
 SETTINGS_FILE = "settings.json"
@@ -29,21 +31,22 @@ class SavedComparison(NamedTuple):
     def write(self, directory: str | Path | None) -> Path:
         """Write everything to the directory (default: a new one, named after the time), and return its path."""
         folder = Path(directory or run_folders()[0] / time.strftime("%Y-%m-%d %H.%M.%S"))
-        for earlier in folder.glob("[1-9]-*.jsonl"):
-            earlier.unlink()
-        save(self.results, folder)
-        if self.settings is None:
-            (folder / SETTINGS_FILE).unlink(missing_ok=True)
-        else:
-            data = self.settings.to_dict() | {"happened": [vars(fault) for fault in self.happened]}
-            (folder / SETTINGS_FILE).write_text(json.dumps(data, indent=1), encoding="utf-8")
-            (folder / "program.py").write_text(self.settings.code(self.happened), encoding="utf-8")
+        earlier_runs = [path.name for path in listed_runs(folder)]
+        with saved_folder.replacing(folder, KIND, outdated=[*earlier_runs, SETTINGS_FILE]) as draft:
+            save(self.results, draft)
+            if self.settings is not None:
+                data = self.settings.to_dict() | {"happened": [vars(fault) for fault in self.happened]}
+                (draft / SETTINGS_FILE).write_text(json.dumps(data, indent=1), encoding="utf-8")
+                (draft / "program.py").write_text(self.settings.code(self.happened), encoding="utf-8")
         return folder
 
 
 def read(path: Path) -> SavedComparison:
     """Load a saved folder, or a single saved run. Raises SavedRunError for anything else."""
-    files = sorted(path.glob("*.jsonl")) if path.is_dir() else [path]
+    files = [path]
+    if path.is_dir():
+        path = saved_folder.current(path, KIND)
+        files = listed_runs(path) or sorted(path.glob("*.jsonl"))
     if not files:
         raise SavedRunError(
             f"{path} doesn't contain any saved runs.",

@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from labkit.base.log import ignoring
 from labkit.errors import SavedRunError
-from labkit.results import saved_table
+from labkit.results import saved_folder, saved_table
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
@@ -25,9 +26,18 @@ def run_file(position: int, label: str) -> str:
 
 def load_results(folder: Path) -> tuple[Result, ...]:
     """Return the results that the table lists. The folder may also hold runs from an earlier comparison."""
+    folder = saved_folder.current(folder, KIND)
     rows = saved_table.read_rows(folder / TABLE_FILE, KIND)
     paths = [_run_path(folder, position, row["strategy"]) for position, row in enumerate(rows, 1)]
     return tuple(_result(path, row) for path, row in zip(paths, rows, strict=True))
+
+
+def listed_runs(folder: Path) -> list[Path]:
+    """Return the files of the runs that the table lists, or none if the folder has no complete comparison."""
+    with ignoring(SavedRunError):
+        rows = saved_table.read_rows(folder / TABLE_FILE, KIND)
+        return [_run_path(folder, position, row["strategy"]) for position, row in enumerate(rows, 1)]
+    return []
 
 
 def _run_path(folder: Path, position: int, label: str) -> Path:

@@ -13,7 +13,7 @@ import numpy as np
 
 from labkit.compare.studies.varied import IN_SECONDS
 from labkit.errors import SavedRunError
-from labkit.results import saved_table
+from labkit.results import saved_folder, saved_table
 from labkit.results.curves import text
 from labkit.results.curves.chance import Estimate
 from labkit.results.curves.curves import (
@@ -41,10 +41,9 @@ DAMAGE = (OSError, ValueError, TypeError, LookupError, AttributeError, OverflowE
 
 
 def write(curves: Curves, folder: Path) -> None:
-    """Write the table and, if the study has them, the samples."""
+    """Write the table and, if the study has them, the samples to an empty folder."""
     (folder / TABLE_FILE).write_bytes(as_csv(curves).encode())
     if curves.summary:
-        (folder / SAMPLE_FILE).unlink(missing_ok=True)
         return
     saved = {"study": FORMAT, **asdict(curves)}
     for column, samples in curves.samples.items():
@@ -56,6 +55,7 @@ def write(curves: Curves, folder: Path) -> None:
 
 def read(folder: Path) -> Curves:
     """Return the saved study. Raise SavedRunError, which names the file, if anything is missing or damaged."""
+    folder = saved_folder.current(folder, KIND)
     rows = saved_table.read_rows(folder / TABLE_FILE, KIND)
     has_samples = (folder / SAMPLE_FILE).exists()
     path = folder / (SAMPLE_FILE if has_samples else TABLE_FILE)

@@ -20,6 +20,7 @@ from labkit.compare.studies.design import Design, design_study
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.lab.fault_schedule import Fault
+from labkit.results import saved_folder
 from labkit.results.comparison import WIDTH
 from labkit.results.curves import tables, text
 from labkit.results.curves.curves import Curves
@@ -113,13 +114,14 @@ class Study(Curves):
         """
         from labkit import charts
 
-        Path(directory).mkdir(parents=True, exist_ok=True)
-        files.write(self, Path(directory))
-        pictures = [Path(directory) / name for name in CHART_FILES]
-        chart = self.chart()
-        for path in pictures:
-            path.write_bytes(charts.to_bytes(chart, path.suffix[1:]))
-        return [Path(directory) / files.TABLE_FILE, *pictures]
+        folder = Path(directory)
+        with saved_folder.replacing(folder, files.KIND, outdated=[files.SAMPLE_FILE]) as draft:
+            files.write(self, draft)
+            chart = self.chart()
+            for name in CHART_FILES:
+                path = draft / name
+                path.write_bytes(charts.to_bytes(chart, path.suffix[1:]))
+        return [folder / name for name in (files.TABLE_FILE, *CHART_FILES)]
 
     def __str__(self) -> str:
         return self.table()
