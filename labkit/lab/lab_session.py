@@ -49,7 +49,12 @@ class LabSession:
             self.overview = api.overview()  # ManagementError if it is not RabbitMQ's
         self._use_vhost(virtual_host.open_vhost(broker, lesson))
         if self.vhost.is_own:
-            self.delete_all()  # what a killed process has left in one that is used again
+            try:
+                self.delete_all()  # what a killed process has left in one that is used again
+            except BaseException:
+                # A notebook keeps the traceback, which would keep the virtual host reserved.
+                self.close()
+                raise
 
     def _use_vhost(self, vhost: virtual_host.SharedVirtualHost) -> None:
         """Start out in this virtual host, with nothing declared."""

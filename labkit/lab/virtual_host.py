@@ -64,11 +64,15 @@ class ReservedVirtualHost(SharedVirtualHost):
             self.__init__(self.broker, [self.broker.vhost])  # type: ignore[misc]
 
     def close(self, delete_all: Callable[[], object] = lambda: None) -> None:
-        if self._lock.is_locked:
+        if not self._lock.is_locked:
+            return
+        try:
             delete_all()
             with management.of(self.broker) as api:
                 for queue in api.queues():  # of programs, or of a killed lab
                     api.delete_queue(queue.name)
+        finally:
+            # If the broker is down, the next lab deletes what is left.
             self._lock.release()
 
 

@@ -4,6 +4,7 @@ import os
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import patch
 
 import pika
 import pytest
@@ -11,7 +12,7 @@ from pika.exceptions import ChannelClosedByBroker
 from support.terminal import Program
 
 from labkit import management, tasks
-from labkit.errors import ForeignQueueError, UsageError
+from labkit.errors import ForeignQueueError, ManagementError, UsageError
 from labkit.lab import Lab
 
 
@@ -120,6 +121,22 @@ def test_each_open_lab_uses_one_of_labkit_vhost_alone(broker, own_user, monkeypa
             open_lab("third", own_user)
     with open_lab("third", own_user) as lab:
         assert lab.broker.vhost == "company-lab" and not lab.management.queues()
+
+
+def test_a_reserved_virtual_host_is_released_even_if_it_cannot_be_cleaned_up(broker, own_user, monkeypatch):
+    monkeypatch.setenv("LABKIT_VHOST", "company-lab")
+    with management.of(broker) as api:
+        api.create_vhost("company-lab", {}, user="somebody")
+    first = open_lab("first", own_user)
+    first.queue("left-behind")
+    with patch.object(management.Management, "queues", side_effect=ManagementError("It's down.")) as queues:
+        first.close()
+        assert queues.called
+        # Like a notebook, this keeps the traceback, and with it the lab that failed to open.
+        with pytest.raises(ManagementError) as _failure:
+            open_lab("second", own_user)
+    with open_lab("third", own_user) as lab:
+        assert not lab.management.queues()
 
 
 def test_retries_leave_a_queue_alone_that_the_learner_declared(broker):
