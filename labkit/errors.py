@@ -157,7 +157,7 @@ class AccessRefusedError(BrokerError):
 
 
 class VirtualHostError(BrokerError):
-    """The virtual host doesn't exist, or the user has no access to it."""
+    """The virtual host doesn't exist, is down or has reached its connection limit, or the user has no access to it."""
 
 
 class ResourceAlarmError(BrokerError):

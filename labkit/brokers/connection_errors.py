@@ -11,6 +11,7 @@ from typing import Any
 
 import pika
 import pika.exceptions
+from pika.adapters.utils.connection_workflow import AMQPConnectorException
 
 from labkit import errors
 from labkit.base.ca_file import why_refused
@@ -21,6 +22,14 @@ from labkit.errors import BrokerDownError, BrokerError, LabError
 HTTP_REQUEST = b"HEAD / HTTP/1.0\r\n\r\n"
 LOGIN_REFUSED = "ACCESS_REFUSED - Login was refused"
 QUEUE_NAME = re.compile(r"queue '(.*)' in vhost '")
+# During the handshake, pika passes on the broker's reply only as a part of its own message.
+HANDSHAKE_REPLY = re.compile(r"""ConnectionClosedByBroker: \((\d+)\) (["'])(.*?)(?<!\\)\2""")
+CONNECTION_LIMIT = re.compile(r"connection limit \(\d+\) is reached")
+NO_VHOST = re.compile(r"vhost .* not found$|refused for user '.*'$")
+URL_LOGIN = re.compile(r"(?<=://)[^/\s]*@")
+CONNECTION_FAILURES = (pika.exceptions.AMQPConnectionError, AMQPConnectorException, OSError, UnicodeError)
+CLOSED_BY_CLIENT = (pika.exceptions.ChannelClosedByClient, pika.exceptions.ConnectionClosedByClient)
+CHECK_LOG = "If this keeps happening, look for the reason in the broker's log."
 # Why the broker closes a channel or an open connection: the code and the words of its reply, and the lab's error.
 REFUSALS: tuple[tuple[int, str, type[BrokerError], str, str], ...] = (
     (404, "NOT_FOUND - no exchange", errors.ExchangeMissingError, "The broker can't find the exchange",
@@ -40,15 +49,27 @@ def explain(error: BaseException, parameters: pika.connection.Parameters | None 
     """Return the lab's error for one of pika's, to be raised ``from error``.
 
     With ``parameters``, the reason why there is no connection is found by asking the address once more (up to 3 s).
+    An error that the lab doesn't recognize becomes a plain BrokerError with the original's name and text.
     """
     if isinstance(error, LabError):
         return error
     root = _innermost(error)
-    return (
-        _refused_connection(root, parameters)
-        or _refused_operation(root, parameters)
-        or _no_connection(root, parameters)
-    )
+    if isinstance(root, (*CLOSED_BY_CLIENT, pika.exceptions.NoFreeChannels)):
+        return _unrecognized(root, parameters)
+    refusal = _refused_connection(root, parameters) or _refused_operation(root, parameters)
+    if refusal:
+        return refusal
+    if isinstance(error, CONNECTION_FAILURES) or isinstance(root, pika.exceptions.ProtocolSyntaxError):
+        return _no_connection(root, parameters)
+    # pika doesn't say why a channel is closed, so check whether the broker is still there.
+    is_closed = isinstance(root, pika.exceptions.ChannelWrongStateError)
+    if is_closed and parameters and first_bytes(parameters) is None:
+        return _not_listening(root, parameters)
+    return _unrecognized(root, parameters)
+
+
+def _unrecognized(root: BaseException, parameters: pika.connection.Parameters | None) -> LabError:
+    return BrokerError(f"pika raised {_original(root, parameters)}.", **_facts(root, parameters))
 
 
 def _refused_connection(
@@ -80,18 +101,40 @@ def _refused_connection(
             ),
             **facts | {"reply_code": 403},
         )
+    if code == 530 or isinstance(root, pika.exceptions.ProbableAccessDeniedError):
+        return _refused_after_login(root, parameters)
+    return None
+
+
+def _refused_after_login(
+    root: BaseException, parameters: pika.connection.Parameters | None
+) -> LabError | None:
+    """Explain a connection limit, or a virtual host that can't be opened; None for any other error."""
+    code, text = _reply(root)
+    if reply := HANDSHAKE_REPLY.search(str(root.args[0]) if root.args else ""):
+        code = int(reply[1])
+        text = reply[3]
+    where = _address(parameters)
     # The name of the virtual host may also be too long for AMQP.
-    names_vhost = "vhost" in text or "ShortStringTooLong" in text
-    if (isinstance(root, pika.exceptions.ProbableAccessDeniedError) and names_vhost) or (
-        code == 530 and "vhost" in text
-    ):
+    if NO_VHOST.search(text) or "ShortStringTooLong" in text:
         vhost = getattr(parameters, "virtual_host", "")
         return errors.VirtualHostError(
             f"The broker at {where} has no virtual host {vhost!r}, or this user doesn't have access to it.",
             do="Check the path at the end of LABKIT_AMQP_URL (%2F stands for the default virtual host /).",
-            **facts | {"reply_code": 530},
+            **_facts(root, parameters) | {"reply_code": 530, "setting": "LABKIT_AMQP_URL"},
         )
-    return None
+    if CONNECTION_LIMIT.search(text):
+        do = "Use fewer workers, close other connections, or ask the broker's administrator to raise the limit."
+    elif "vhost" in text:
+        do = CHECK_LOG
+    else:
+        return None
+    kind = errors.VirtualHostError if "vhost" in text else BrokerError
+    return kind(
+        f"The broker at {where} refused the connection: {text}.",
+        do=do,
+        **_facts(root, parameters) | {"reply_code": code, "reply_text": text},
+    )
 
 
 def _refused_operation(root: BaseException, parameters: pika.connection.Parameters | None) -> LabError | None:
@@ -122,7 +165,9 @@ def _no_connection(root: BaseException, parameters: pika.connection.Parameters |
             "This system's limit on open files allows no more connections.", do=LIMIT_ADVICE
         )
     if parameters is None:
-        return BrokerDownError("The connection to the broker was lost.", do=_how_to_start())
+        return BrokerDownError(
+            f"The connection to the broker was lost ({_original(root, None)}).", do=CHECK_LOG
+        )
     where = _address(parameters)
     facts: dict[str, Any] = {"address": where, "setting": "LABKIT_AMQP_URL"}
     if isinstance(root, (socket.gaierror, UnicodeError)):
@@ -139,15 +184,19 @@ def _no_connection(root: BaseException, parameters: pika.connection.Parameters |
         what = f"The TLS handshake with {where} failed ({root.reason or root})."
         do = "Use amqp:// instead of amqps://, or check the port and the broker's certificate."
     else:
-        return _wrong_server(parameters, where, facts)
+        return _wrong_server(root, parameters, where, facts)
     return BrokerDownError(what, do=do, **facts)
 
 
-def _wrong_server(parameters: pika.connection.Parameters, where: str, facts: dict[str, Any]) -> LabError:
+def _wrong_server(
+    root: BaseException, parameters: pika.connection.Parameters, where: str, facts: dict[str, Any]
+) -> LabError:
     """Ask the address what it is, and explain."""
-    answer = first_bytes(parameters) if parameters.ssl_options is None else b"AMQP"
+    answer = first_bytes(parameters)
     if answer is None:
-        return BrokerDownError(f"No broker is listening at {where}.", do=_how_to_start(), address=where)
+        return _not_listening(root, parameters)
+    if parameters.ssl_options is not None:  # the checks below are for unencrypted connections
+        answer = b"AMQP"
     if not answer:  # a web server waits for a complete request
         answer = first_bytes(parameters, hello=HTTP_REQUEST) or b""
     if not answer:
@@ -168,8 +217,28 @@ def _wrong_server(parameters: pika.connection.Parameters, where: str, facts: dic
             do="Check the port (5672 is for AMQP, 15672 for the management UI), or close that program.",
             **facts,
         )
-    what = f"The connection to the broker at {where} was lost, or was closed during the handshake."
+    what = f"The connection to the broker at {where} was lost or couldn't be opened"
+    return BrokerDownError(f"{what} ({_original(root, parameters)}).", do=CHECK_LOG, address=where)
+
+
+def _not_listening(root: BaseException, parameters: pika.connection.Parameters) -> LabError:
+    """Explain an address that accepts no connections. A timeout or a missing route says nothing about the broker."""
+    where = _address(parameters)
+    what = f"No broker is listening at {where}."
+    if isinstance(root, (OSError, AMQPConnectorException)) and not isinstance(root, ConnectionError):
+        what = f"No broker can be reached at {where} ({_original(root, parameters)})."
     return BrokerDownError(what, do=_how_to_start(), address=where)
+
+
+def _original(root: BaseException, parameters: pika.connection.Parameters | None) -> str:
+    """Return an error's name and text, without any credentials."""
+    name = type(root).__name__
+    text = URL_LOGIN.sub("", str(root)).removeprefix(f"{name}: ")
+    password = getattr(getattr(parameters, "credentials", None), "password", None)
+    if password and isinstance(password, str):
+        # pika quotes other errors by their repr, which for an encoding error includes the whole string.
+        text = text.replace(repr(password)[1:-1], "***").replace(password, "***")
+    return f"{name}: {text.rstrip('.')}" if text else name
 
 
 def _innermost(error: BaseException) -> BaseException:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 
 from labkit.base import checks
 from labkit.compare.fault_clock import check_broker_fault
@@ -13,9 +14,10 @@ from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
-from labkit.compare.turns import check_room
+from labkit.compare.turns import check_room, connection_obstacle
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, WorkerKind, WorkerPool, check_plan
 from labkit.errors import UsageError
+from labkit.faults import JOIN
 from labkit.lab import Lab
 from labkit.lab.fault_schedule import Fault
 from labkit.results.comparison import Comparison, Result
@@ -88,6 +90,8 @@ def compare(
         check_room(max(len(entry.speeds) for entry in plan.entries), plan.latency)
     for fault in plan.faults:
         check_broker_fault(pool.lab, fault.kind)
+    if plan.races and in_turn is None:
+        plan = _within_connection_limit(plan, pool.lab)
     all_observers = [*observers, *pool.lab.race_observers]
     if plan.shortage:
         on_progress(plan.shortage)
@@ -118,6 +122,13 @@ def _obstacle(pool: WorkerPool) -> str:
     if pool.lab.follows_one_experiment:
         return "a scheduled fault or a custom view can follow only one run at a time"
     return ""
+
+
+def _within_connection_limit(plan: ComparisonPlan, lab: Lab) -> ComparisonPlan:
+    """Return the plan, with the strategies taking turns if the broker allows too few connections for a race."""
+    joins = sum(fault.what == JOIN for fault in plan.faults)
+    reason = connection_obstacle(lab.management, [len(entry.speeds) + joins for entry in plan.entries])
+    return replace(plan, races=False, reason_for_turns=reason) if reason else plan
 
 
 def _rank(result: Result) -> tuple[int, float]:

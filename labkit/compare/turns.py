@@ -5,10 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import chain
 from statistics import fmean
+from urllib.parse import quote
 
+from labkit.base.log import ignoring
 from labkit.base.open_files import LIMIT_ADVICE, spare_files
 from labkit.base.words import duration, plural
-from labkit.errors import UsageError
+from labkit.errors import LabError, UsageError
+from labkit.management import Management
+from labkit.management.api_client import NotFoundError
 from labkit.tasks import Task
 
 COMPUTING_KINDS = ("sum", "multiply")  # all other tasks spend their time asleep
@@ -18,6 +22,7 @@ MAX_TASKS_PER_SECOND = 1000  # of all strategies together
 FILES_PER_WORKER = 5  # its socket, a duplicate, and three for its event loop
 FILES_FOR_LATENCY = 2  # per worker: both sides of the proxy that delays its traffic
 FILES_PER_LANE = 20  # the producer, the lab's own connections, and a margin for faults
+CONNECTIONS_PER_LANE = 3  # the producer's, and the lab's own for declaring and measuring queues
 
 
 def reason_for_turns(
@@ -60,6 +65,21 @@ def file_obstacle(team_sizes: Sequence[int], latency: float) -> str:
     workers = sum(team_sizes)
     if workers > room_for_workers(len(team_sizes), latency):
         return f"this system's limit on open files is too low for {plural(workers, 'worker')}"
+    return ""
+
+
+def connection_obstacle(api: Management, team_sizes: Sequence[int]) -> str:
+    """Return why the virtual host's connection limit keeps these teams from racing; "" if it doesn't or is unknown.
+
+    See https://www.rabbitmq.com/docs/vhosts#limits.
+    """
+    needed = sum(team_sizes) + CONNECTIONS_PER_LANE * len(team_sizes)
+    vhost = quote(api.vhost, safe="")
+    with ignoring(LabError, NotFoundError):
+        for limits in api.get(f"vhost-limits/{vhost}"):
+            limit = dict(limits["value"]).get("max-connections", -1)  # a negative value means no limit
+            if limit >= 0 and needed + len(api.get(f"vhosts/{vhost}/connections", columns="name")) > limit:
+                return f"a race could exceed the virtual host's limit of {plural(limit, 'connection')}"
     return ""
 
 
