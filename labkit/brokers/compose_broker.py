@@ -21,6 +21,7 @@ from labkit.brokers.ports import CLUSTER, SINGLE_NODE, VARIABLES, ports_at, pref
 from labkit.brokers.state_file import StateFile
 from labkit.errors import BrokerStartError, EngineError, ImageMissingError, PortTakenError
 from labkit.setup.docker_cli import ENGINE_TIMEOUT, docker, engine_version, last_line
+from labkit.setup.download_advice import download_advice
 
 CLUSTER_NAME = "rabbit@rabbitmq-lab"  # the cluster_name of the single node, from the container's host name
 DEFAULT_IMAGE = "rabbitmq:4.3-management"
@@ -160,10 +161,11 @@ class ComposeBroker(LocalBroker):
         try:
             docker("pull", "--quiet", self.image, timeout=timeout)
         except EngineError as error:
+            reason = last_line(str(error.__cause__ or error.what))
             raise ImageMissingError(
-                f"The image {self.image} is not on this machine and could not be downloaded"
-                f" ({last_line(str(error.__cause__ or error.what))}).",
-                do="Check your internet connection and RABBITMQ_IMAGE, or import the image with `docker load`.",
+                f"The image {self.image} is not on this machine and could not be downloaded ({reason}).",
+                do=f"{download_advice(reason)} You can also set RABBITMQ_IMAGE to another image, or import this one"
+                " with `docker load`.",
             ) from error
         on_progress(f"Downloaded the image in {duration(time.monotonic() - began)}.")
 
@@ -216,7 +218,8 @@ class ComposeBroker(LocalBroker):
                     do="Close that program, or set LABKIT_AMQP_PORT or LABKIT_MANAGEMENT_PORT to another port.",
                 ) from error
             raise BrokerStartError(
-                f"The RabbitMQ container could not be started: {last_line(message)}", do=self._start_empty
+                f"The RabbitMQ container could not be started: {last_line(message)}",
+                do=f"Fix the problem that Docker reported. {self._start_empty}",
             ) from error
 
     def _end(self, nodes: Collection[str], timeout: float, *, gracefully: bool = True) -> None:

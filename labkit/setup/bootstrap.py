@@ -282,7 +282,7 @@ def _make_venv(why: str) -> None:
         reason = (done.stdout.splitlines() or ["Python printed nothing"])[-1]
         raise SetupError(
             f"The virtual environment couldn't be created: {reason}",
-            do="Try again with a different Python (3.10 or later).",
+            do="Fix that problem, or try again with a different Python (3.10 or later).",
         )
 
 

@@ -15,6 +15,7 @@ from labkit.base.paths import ROOT, require_trusted_owner, state_directory
 from labkit.base.run_command import run
 from labkit.errors import SetupError
 from labkit.setup import python_packages
+from labkit.setup.download_advice import download_advice
 from labkit.setup.downloads import downloaded
 
 REQUIREMENTS = "labkit/setup/requirements.txt"
@@ -81,6 +82,11 @@ def install(
                 check(programs)
             target.parent.mkdir(parents=True, exist_ok=True)
             programs.rename(target)
+        except OSError as error:
+            reason = f"{type(error).__name__}: {error}"
+            raise SetupError(
+                f"{title} could not be installed ({reason}).", do=download_advice(reason)
+            ) from error
         finally:
             shutil.rmtree(attempt, ignore_errors=True)
         shutil.rmtree(work, ignore_errors=True)
@@ -108,7 +114,7 @@ def _download(arguments: Sequence[str], attempt: Path, title: str) -> Path:
         reason = reasons[-1].rstrip(".") if reasons else f"the installer exited with status {status}"
         raise SetupError(
             f"{title} could not be downloaded from conda-forge: {reason}.",
-            do="Check your internet connection (if you're behind a proxy, set HTTPS_PROXY) and try again.",
+            do=download_advice(reason),
         )
     shutil.rmtree(programs / "conda-meta")  # it records URLs, which can contain a mirror's password
     return programs
@@ -137,7 +143,13 @@ def _require_working_erlang(programs: Path) -> None:
             timeout=ERLANG_TIMEOUT,
         )
     except (OSError, subprocess.SubprocessError) as error:
+        reason = f"{type(error).__name__}: {error}"
+        if isinstance(error, subprocess.CalledProcessError):
+            output = (error.stderr or error.stdout).decode(errors="replace").strip()
+            reason = output.partition("\n")[0] or f"it exited with status {error.returncode}"
+        advice = "Fix that problem and try again."
+        if isinstance(error, PermissionError):
+            advice = "If the lab's drive doesn't allow running programs, set LABKIT_HOME to a folder on another drive."
         raise SetupError(
-            "The Erlang build from conda-forge doesn't run on this system.",
-            do="If the lab's drive doesn't allow running programs, set LABKIT_HOME to a folder on another drive.",
+            f"The Erlang build from conda-forge doesn't run on this system ({reason}).", do=advice
         ) from error

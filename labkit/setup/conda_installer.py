@@ -127,7 +127,7 @@ async def unless_stalled(installation: asyncio.Future[None], progress: Progress)
 
 def describe(error: BaseException) -> str:
     """Return an error's message in one line, without the credentials that a URL in it may have."""
-    message = " ".join(str(error).split()) or type(error).__name__
+    message = " ".join(str(error).split()) or "no reason given"
     return CREDENTIALS.sub("", message)
 
 
@@ -143,7 +143,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         asyncio.run(install(parser.parse_args(argv)))
     except Exception as error:  # rattler's errors have no common base class
-        print(f"{FAILURE}{describe(error)}", flush=True)
+        print(f"{FAILURE}{type(error).__name__}: {describe(error)}", flush=True)
         return 1
     return 0
 

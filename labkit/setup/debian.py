@@ -20,6 +20,7 @@ from labkit.base.log import ignoring
 from labkit.base.paths import require_trusted_owner, state_directory
 from labkit.base.run_command import ENGLISH, run
 from labkit.errors import SetupError
+from labkit.setup.download_advice import download_advice
 from labkit.setup.downloads import downloaded
 
 PROGRAMS = ("apt-get", "apt-cache", "dpkg", "xargs")
@@ -159,7 +160,7 @@ def _run_apt(command: list[str], doing: str, work: Path) -> None:
     code, output = run(command, doing, cwd=work, step=describe_step)
     if code:
         errors = [line.strip() for line in output.splitlines() if line.startswith(("E:", "dpkg"))]
-        raise _failed(errors[-1] if errors else f"{command[0]} exited with status {code}")
+        raise _failed(errors[-1] if errors else f"{command[0]} exited with status {code}", output)
 
 
 def describe_step(line: str) -> str | None:
@@ -172,8 +173,8 @@ def describe_step(line: str) -> str | None:
     return None
 
 
-def _failed(why: str) -> SetupError:
+def _failed(why: str, output: str = "") -> SetupError:
     return SetupError(
         f"The system packages could not be downloaded: {why}.",
-        do="Check your internet connection and try again. For more details, run `apt-get update`.",
+        do=f"{download_advice(output)} For more details, run `apt-get update`.",
     )

@@ -11,6 +11,8 @@ from labkit.base.log import ignoring
 from labkit.errors import EngineError
 
 ENGINE_TIMEOUT = 15.0  # seconds for an answer of the engine
+# Without the plugin, Docker takes Compose's options for its own.
+NO_COMPOSE = ("is not a docker command", "unknown command", "unknown flag", "unknown shorthand flag")
 NOT_RUNNING = (
     "cannot connect to the docker daemon",
     "failed to connect to the docker api",
@@ -90,7 +92,7 @@ def _explain(command: str, message: str, cause: Exception, timeout: float) -> En
             f"`docker {command}` didn't finish within {timeout:.0f} s.",
             do="Restart Docker, and try again.",
         )
-    if command == "compose" and ("is not a docker command" in lowered or "unknown" in lowered):
+    if command == "compose" and any(words in lowered for words in NO_COMPOSE):
         return EngineError(
             "Docker is installed, but its Compose plugin is not.",
             do="Install the package docker-compose-plugin (or docker-compose-v2).",

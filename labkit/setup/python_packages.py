@@ -33,6 +33,7 @@ from labkit.base.paths import (
 from labkit.base.run_command import run
 from labkit.errors import SetupError
 from labkit.setup import debian
+from labkit.setup.download_advice import CHECK_NETWORK, NO_NETWORK, NO_SPACE, download_advice
 
 UV = (state_path().absolute() if INSTALLED or hub_user() else ROOT / ".labkit") / "uv"
 UV_PROGRAM = UV / "bin" / ("uv.exe" if os.name == "nt" else "uv")
@@ -45,10 +46,6 @@ UV_VARIABLES = {  # for pip's settings, and what separates several values in the
     "cert": ("SSL_CERT_FILE", " "),
     "proxy": ("ALL_PROXY", " "),
 }
-NO_NETWORK = re.compile(
-    r"NewConnectionError|ConnectTimeout|ReadTimeout|ProxyError|NameResolution|name resolution|"
-    r"dns error|Max retries|unreachable|Could not resolve|Connection (refused|reset|timed out)"
-)
 UNTRUSTED = re.compile("invalid peer certificate|CERTIFICATE_VERIFY_FAILED")
 UV_ERROR = re.compile(r"^(error:| *× ).*", re.MULTILINE | re.DOTALL)  # with its causes and hints
 URL_LOGIN = re.compile(r"(?<=://)[^/\s]*@")
@@ -255,14 +252,14 @@ def _failed(output: str) -> SetupError:
             f"The packages could not be downloaded, because a certificate isn't trusted: {_reason(output)}",
             do="If your network has its own certificate authority (CA), set PIP_CERT to the CA's file and try again.",
         )
-    if NO_NETWORK.search(output):
+    if NO_NETWORK.search(output) and not NO_SPACE.search(output):
         return NotFetchedError(
             "The packages could not be downloaded, because the package index isn't responding.",
-            do="Check your internet connection (if you're behind a proxy, set HTTPS_PROXY) and try again.",
+            do=CHECK_NETWORK,
         )
     return SetupError(
         f"The packages could not be installed: {_reason(output)}",
-        do="Fix that problem and try again. To check your environment, run `python3 -m labkit doctor`.",
+        do=f"{download_advice(output)} To check your environment, run `python3 -m labkit doctor`.",
     )
 
 

@@ -17,6 +17,7 @@ from collections.abc import Sequence
 from labkit.base.run_command import run
 from labkit.errors import LabError, SetupError
 from labkit.setup.debian import describe_step
+from labkit.setup.download_advice import download_advice
 
 MANAGERS = {  # the command with which each package manager installs without questions
     # It waits while another program installs packages, as fresh machines often do by themselves.
@@ -52,8 +53,8 @@ def install(packages: dict[str, str], error: LabError, *, otherwise: str, yes: b
     code, output = run(command, f"Installing {packages[manager]}", step=describe_step, variables=quietly)
     if code:
         last = next((line for line in reversed(output.splitlines()) if line.strip()), "it printed nothing")
-        network = "Check your internet connection and try again, or run this command for more details: "
-        error.do = f"{manager} could not install it ({last.strip()}). {network}{shlex.join(command)}"
+        advice = f"{download_advice(output)} For more details, run: {shlex.join(command)}"
+        error.do = f"{manager} could not install it ({last.strip()}). {advice}"
         raise error
 
 

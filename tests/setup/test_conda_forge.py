@@ -158,11 +158,27 @@ def test_a_package_that_differs_from_the_index_is_refused_without_printing_the_p
     with pytest.raises(SetupError, match="could not be downloaded from conda-forge.*hash") as caught:
         conda_forge.download_rabbitmq()
     assert "s3cret" not in str(caught.value)
+    assert "internet" not in caught.value.do
     assert conda_forge.downloaded_rabbitmqs() == []
 
 
 def test_an_erlang_that_cannot_run_here_is_not_kept(mirror):
-    mirror.add_erlang("exit 127")
-    with pytest.raises(SetupError, match="doesn't run on this system"):
+    mirror.add_erlang("echo libfoo is missing >&2; exit 127")
+    with pytest.raises(SetupError, match="doesn't run on this system.*libfoo is missing"):
         conda_forge.download_rabbitmq()
     assert conda_forge.downloaded_rabbitmqs() == []
+
+
+def test_a_full_disk_is_not_blamed_on_the_network(lab_folder, monkeypatch):
+    output = f"{conda_forge.FAILURE}failed to link erlang: No space left on device (os error 28)"
+    monkeypatch.setattr(conda_forge, "run", lambda *_, **__: (1, output))
+    with pytest.raises(SetupError, match="No space left") as caught:
+        conda_forge.download_rabbitmq()
+    assert "disk space" in caught.value.do
+
+
+def test_an_unreachable_mirror_is_blamed_on_the_network(condarc):
+    condarc(f"channel_alias: http://127.0.0.1:{free_port()}")
+    with pytest.raises(SetupError) as caught:
+        conda_forge.download_rabbitmq()
+    assert "HTTPS_PROXY" in caught.value.do
