@@ -96,7 +96,7 @@ def state_directory(root: Path | str | None = None) -> Path:
             directory.chmod(0o700)  # it has messages, logs and saved runs
         writable = os.access(directory, os.W_OK)
     except OSError as error:
-        raise not_writable(directory) from error
+        raise not_writable(directory, error) from error
     if not writable:
         raise not_writable(directory)
     return directory
@@ -155,8 +155,13 @@ def has_content(path: Path) -> bool:
     return path.is_file() and path.stat().st_size > 0
 
 
-def not_writable(directory: Path) -> SetupError:
+def not_writable(directory: Path, cause: OSError | None = None) -> SetupError:
     """Return the error for a directory in which the lab cannot write its files."""
+    if cause is not None and not isinstance(cause, PermissionError):
+        return SetupError(
+            f"The lab can't write to {directory} ({type(cause).__name__}: {cause}).",
+            do="Fix that problem, or set LABKIT_HOME to another folder.",
+        )
     return SetupError(
         f"The lab can't write to {directory}.",
         do="Make it writable, or set LABKIT_HOME to a folder of your own.",

@@ -14,7 +14,7 @@ from labkit.base.words import duration, listed
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback
 from labkit.brokers.ports import VARIABLES, choose_ports, prefix, requested_ports, require_free
 from labkit.brokers.state_file import StateFile
-from labkit.errors import BrokerStartError, PortTakenError
+from labkit.errors import BrokerStartError, PortTakenError, ResourceAlarmError
 
 START_ATTEMPTS = 5  # several labs that start at the same moment can choose the same ports
 PORTS_SKIPPED = 10  # at most, before the next attempt: the other labs look for free ports, too
@@ -99,6 +99,10 @@ class LocalBroker(Broker):
                 self._end(running, timeout, gracefully=False)
                 on_progress(f"Killed {self._describe(running)} with SIGKILL.")
             self._note_end(nodes, restarting=restarting)
+
+    def is_starting_or_stopping(self) -> bool:
+        """Return True while any process is in the middle of starting, stopping or restarting this broker."""
+        return self._state.is_locked()
 
     @abstractmethod
     def ctl(self, *arguments: str, node: str | None = None, timeout: float = 60.0) -> str:
@@ -203,6 +207,13 @@ class LocalBroker(Broker):
             if running := self._running(*nodes):
                 self._end(running, START_TIMEOUT, gracefully=False)
             self._note_end(nodes)
+            if isinstance(error, ResourceAlarmError):
+                raise ResourceAlarmError(
+                    f"{self._describe(nodes)} started, but was too low on disk space or memory to accept messages,"
+                    " so the lab stopped it.",
+                    do="Free up some disk space or memory, and then start the broker again. For details, run"
+                    " `python3 -m labkit doctor`.",
+                ) from error
             if isinstance(error, OSError):
                 raise BrokerStartError(f"RabbitMQ could not be started: {error}.") from error
             raise

@@ -75,6 +75,14 @@ class StateFile:
         written = self.read().get("directory", here)
         return Path(written) if written != here else None
 
+    def is_locked(self) -> bool:
+        """Return True if any process or thread is holding the lock."""
+        try:
+            with self.locked(timeout=0):
+                return False
+        except WaitTimeoutError:
+            return True
+
     @contextlib.contextmanager
     def locked(self, timeout: float) -> Iterator[None]:
         """Hold the lock, which the system releases if this process dies.
@@ -93,7 +101,7 @@ class StateFile:
                 limit=timeout,
             ) from error
         except OSError as error:
-            raise not_writable(self._lock.parent) from error
+            raise not_writable(self._lock.parent, error) from error
         try:
             yield
         finally:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from http import HTTPStatus
 from typing import Any
 
 from labkit.base.log import ignoring
 from labkit.base.notebook import edit_tracebacks, interrupted, show_widget
 from labkit.base.notebook_server import missing_widgets
+from labkit.brokers.local_broker import LocalBroker
 from labkit.errors import BrokerDownError, LabError, ManagementError
 from labkit.lab import Lab, open_labs
 from labkit.lesson.cards import card, html_lines
@@ -14,6 +16,11 @@ from labkit.lesson.cards import card, html_lines
 LABEL = "Restart RabbitMQ"
 RESTARTING = "RabbitMQ is restarting…"
 DOWN = "RabbitMQ isn't running."
+IN_PROGRESS = (
+    "RabbitMQ is being restarted or stopped, for example by another notebook. Wait a few seconds, and then run this"
+    " cell again."
+)
+CONNECTION_FORCED = 320  # the reply code with which a stopping broker closes its connections
 BACK = "RabbitMQ is back. Run this cell again, or start from the cell where its experiment begins."
 
 
@@ -37,6 +44,9 @@ class RestartButton:
         self._status.value = f'<div data-labkit-broker="{state}">{markup}</div>'
 
     def _restart(self) -> None:
+        if _is_starting_or_stopping(self._lab):
+            self._show("down", IN_PROGRESS)
+            return
         self._show("restarting", RESTARTING)
         try:
             # If the broker has come back in the meantime, another experiment may be using it.
@@ -49,12 +59,39 @@ class RestartButton:
             self._show("up", BACK)
 
 
+def _is_starting_or_stopping(lab: Lab) -> bool:
+    with ignoring(LabError):
+        return isinstance(lab.broker, LocalBroker) and lab.broker.is_starting_or_stopping()
+    return False
+
+
+def _failed_during_restart(error: BaseException) -> bool:
+    """Return True if a cell with this error failed while a lab's broker was being restarted or stopped."""
+    if interrupted(error):
+        return False
+    labs: list[Lab] = open_labs.labs()
+    for lab in filter(_is_starting_or_stopping, labs):
+        # Opening a lab also counts as starting the broker, so there must be a sign of an outage, too.
+        with ignoring(LabError):
+            if _shows_outage(error) or not lab.broker.running():
+                return True
+    return False
+
+
+def _shows_outage(error: BaseException) -> bool:
+    if isinstance(error, ManagementError):
+        return error.status is None or error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+    return isinstance(error, BrokerDownError) or getattr(error, "reply_code", None) == CONNECTION_FORCED
+
+
 def _lab_to_restart(error: BaseException | None) -> Lab | None:
     """Return the lab for which a cell with this error gets the button, or None."""
     if error is None or interrupted(error):
         return None
     labs: list[Lab] = open_labs.labs()
     for lab in labs:
+        if _is_starting_or_stopping(lab):
+            continue
         with ignoring(LabError):
             if lab.broker.can_restart and not lab.broker.running() and "ipywidgets" not in missing_widgets():
                 return lab
@@ -64,7 +101,11 @@ def _lab_to_restart(error: BaseException | None) -> Lab | None:
 def offer_restarts(shell: Any) -> None:
     """Show the button in this kernel from now on, in place of the advice to use a terminal."""
 
-    def without_advice(error: BaseException, lines: list[str]) -> list[str]:
+    def adjust_advice(error: BaseException, lines: list[str]) -> list[str]:
+        if _failed_during_restart(error):
+            if isinstance(error, LabError) and _shows_outage(error):
+                lines = lines[:1]
+            return [*lines, f"→ {IN_PROGRESS}"]
         if isinstance(error, (BrokerDownError, ManagementError)) and _lab_to_restart(error):
             return lines[:1]
         return lines
@@ -75,5 +116,5 @@ def offer_restarts(shell: Any) -> None:
             saved = "RabbitMQ wasn't running when this cell failed."
             show_widget(RestartButton(lab).widget, saved, html_lines(saved), uses_anywidget=False)
 
-    edit_tracebacks(without_advice)
+    edit_tracebacks(adjust_advice)
     shell.events.register("post_run_cell", after_cell)

@@ -216,6 +216,15 @@ def test_low_disk_space_raises_an_error_instead_of_hanging(node):
     until(lambda: _accepts(node), "the end of the alarm")
 
 
+def test_a_node_that_boots_with_a_full_disk_is_reported_as_stopped(node, monkeypatch):
+    node.stop(on_progress=quiet)
+    monkeypatch.setattr(node_config, "DISK_FREE_LIMIT", 10**18)
+    with pytest.raises(ResourceAlarmError, match="stopped it") as caught:
+        node.start(on_progress=quiet)
+    assert not node.in_use()
+    assert "automatically" not in caught.value.do
+
+
 def _accepts(node):
     with contextlib.suppress(ResourceAlarmError):
         node.wait_ready(5)

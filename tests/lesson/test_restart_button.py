@@ -4,7 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from labkit.errors import BrokerStartError
+from labkit.brokers.private_broker import PrivateBroker
+from labkit.errors import BrokerDownError, BrokerStartError, ManagementError
 from labkit.lesson import restart_button
 
 
@@ -43,3 +44,30 @@ def test_a_failed_restart_says_why_and_can_be_tried_again():
     button.click()
     assert "&lt;disk full&gt;" in status.value
     assert not button.disabled
+
+
+@pytest.mark.parametrize(
+    ("error", "running", "is_blamed"),
+    [
+        (BrokerDownError("Down."), False, True),
+        (ConnectionError(), False, True),
+        (ManagementError("Failed.", status=500), True, True),
+        (ManagementError("Refused.", status=400), True, False),
+        (NameError(), True, False),
+    ],
+)
+def test_a_restart_from_elsewhere_is_named_and_not_repeated(monkeypatch, tmp_path, error, running, is_blamed):
+    lab = Mock(broker=PrivateBroker(root=tmp_path))
+    editors = []
+    monkeypatch.setattr(lab.broker, "running", lambda: running)
+    monkeypatch.setattr(restart_button.open_labs, "labs", lambda: [lab])
+    monkeypatch.setattr(restart_button, "edit_tracebacks", editors.append)
+    restart_button.offer_restarts(Mock())
+    (edit,) = editors
+    with PrivateBroker(root=tmp_path)._state.locked(timeout=0):
+        assert restart_button._lab_to_restart(error) is None
+        assert ("another notebook" in edit(error, ["what", "advice"])[-1]) == is_blamed
+        _, old_button = restart_button.RestartButton(lab).widget.children
+        old_button.click()
+        assert not lab.restart_broker.called
+    assert (restart_button._lab_to_restart(error) is None) == running
