@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labkit.base.log import ignoring, logger
-from labkit.base.machine_load import LoadWatch
+from labkit.base.machine_load import LoadWatch, was_busy
 from labkit.base.notebook import show
 from labkit.lesson.cards import card, html_lines, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
@@ -41,6 +41,14 @@ class CellOutcome:
     loads: list[LoadWatch] = field(default_factory=list)
     adapted: bool = False
     wording: Mapping[str, list[str]] = field(default_factory=dict)
+
+    def was_busy(self) -> bool:
+        """Return True if a verdict would call one of the runs busy, or if the computer was busy during the cells."""
+        for result in self.runs:
+            runs = result.runs if isinstance(result, Comparison) else [result]
+            if any(run.facts.was_busy for run in runs):
+                return True
+        return was_busy(self.loads)
 
 
 current = CellOutcome()  # replaced before each cell of a lesson

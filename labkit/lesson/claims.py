@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.base.machine_load import TOO_BUSY, was_busy
+from labkit.base.machine_load import TOO_BUSY
 from labkit.base.notebook import in_notebook
 from labkit.base.words import brief, listed, plural
 from labkit.errors import LabError, UsageError
@@ -95,7 +95,7 @@ def claims(lab: Lab, statements: Mapping[str, Truth | Timed]) -> None:
         found, expected = truth if isinstance(truth, tuple) else (truth, True)
         if found == expected:
             passed.append(sentence)
-        elif outcome.changes or (isinstance(claim, Timed) and was_busy(outcome.loads)):
+        elif outcome.changes or (isinstance(claim, Timed) and outcome.was_busy()):
             failed.append(sentence)
         else:
             raise ClaimError(sentence, found, expected, version)

@@ -26,7 +26,8 @@ class Conditions:
         strategy: The strategy's settings.
         queue_arguments: The arguments of all queues, merged.
         is_baseline: True if this run was chosen as the baseline.
-        busy: True if other programs kept the computer busy.
+        busy: True if the runner saw other programs keep the computer busy. That is only one sign of a busy
+            computer, so ask ``RunFacts.was_busy`` instead.
         simulated: True if the model worked out the run, and no broker was involved.
         speed_up: How many times as fast as the workload's own clock the run was.
         latency: The one-way delay between the workers and the broker.

@@ -476,7 +476,10 @@ class RunFacts:
 
     @cached_property
     def was_busy(self) -> bool:
-        """True if other programs kept the computer busy, or if the tasks took much longer than planned."""
+        """True if other programs kept the computer busy, or if the tasks took much longer than planned.
+
+        Verdicts, lessons and tests all ask this property whether the computer was busy during a run.
+        """
         if self.conditions.busy:
             return True
         planned = 0.0

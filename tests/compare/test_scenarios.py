@@ -1,12 +1,15 @@
 """Each built-in scenario makes its point in about 20 seconds, and lasts long enough for the load chart."""
 
 from collections import Counter
+from unittest import mock
 
 import pytest
 from support import undecided
+from support.simulated_runs import simulated, workload
 
 from labkit.compare import SCENARIOS, plan_comparison
 from labkit.loads.series import LoadSeries
+from labkit.results.comparison import Comparison
 
 MAX_RACE_SECONDS = 21.5
 MIN_RUN_SECONDS = 10
@@ -95,19 +98,35 @@ def most_work(result):
     )
 
 
+def check_race(comparison, best, problems=()):
+    """Fail unless only the ``best`` strategies lead. A busy computer excuses ``problems``, but no wrong winner."""
+    trade_off = comparison.verdict.trade_off
+    leaders = [trade_off.leader] if trade_off else comparison.winners
+    assert {result.name for result in leaders} <= best, comparison.text
+    if not leaders:
+        problems = [*problems, comparison.text]
+    if problems and any(result.facts.was_busy for result in comparison):
+        undecided.give_up(" ".join(problems))
+    assert not problems
+
+
+@pytest.mark.parametrize("signs", [{"overrun": 0.03}, {"fetch": 0.02, "about": {"busy": True}}])
+def test_a_busy_computer_excuses_a_missing_winner_but_not_a_wrong_one(signs, monkeypatch):
+    monkeypatch.setattr(undecided, "give_up", mock.Mock(side_effect=TimeoutError))
+    tasks = workload(*[0.1] * 40)
+    slowed = simulated("slowed", tasks, 2, speeds=[1, 1], **signs)
+    with pytest.raises(TimeoutError):
+        check_race(Comparison((slowed, simulated("calm", tasks, 2, speeds=[1, 1]))), {"calm"})
+    with pytest.raises(AssertionError):
+        check_race(Comparison((slowed, simulated("alone", tasks, 1, speeds=[1]))), {"alone"})
+
+
 @pytest.mark.realtime
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_a_race_has_the_expected_verdict_and_shows_every_worker_s_load(name, lab):
     comparison = lab.compare(scenario=name)
-    problems = chart_problems(comparison)
-    trade_off = comparison.verdict.trade_off
-    leaders = [trade_off.leader] if trade_off else comparison.winners
     best = BEST[name]
     # After 3 s, all four workers acknowledge at once, and their order decides who gets the last two long tasks.
     if name == "uneven" and most_work(comparison["prefetch 4"]) <= most_work(comparison["prefetch 1"]):
         best = best | {"prefetch 4"}
-    if not leaders or any(result.name not in best for result in leaders):
-        problems.append(comparison.text)
-    if problems and any(result.facts.conditions.busy for result in comparison):
-        undecided.give_up(" ".join(problems))
-    assert problems == []
+    check_race(comparison, best, chart_problems(comparison))

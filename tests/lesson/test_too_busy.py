@@ -11,6 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from support.machine_load import taken_for_busy, taken_for_calm
+from support.simulated_runs import simulated, workload
 from support.waiting import until
 
 from labkit.base import machine_load
@@ -19,6 +20,7 @@ from labkit.exercises import Mark, lesson_05
 from labkit.lesson import ClaimError, Prediction, changes, claims
 from labkit.lesson.cell_history import CellHistory
 from labkit.lesson.claims import Timed
+from labkit.results.comparison import Comparison
 
 LAB = SimpleNamespace(version=(4, 2, 0))
 # What each counter gains in one interval on two processors: clock, processors, idle, writing
@@ -76,6 +78,19 @@ def test_only_false_timing_checks_on_a_busy_computer_are_undecided(checks, busy)
     numbers = [int(word) for word in shown.getvalue().split() if word.isdigit()]
     assert numbers == ([len(false)] if false else [])
     assert (TOO_BUSY in shown.getvalue()) == bool(false)
+
+
+@pytest.mark.parametrize("overrun", [0, 0.03])
+def test_a_lesson_calls_the_computer_busy_whenever_the_verdict_does(overrun, monkeypatch):
+    tasks = workload(*[0.1] * 40)
+    run = simulated("slowed", tasks, 2, speeds=[1, 1], overrun=overrun)
+    comparison = Comparison((run, simulated("calm", tasks, 2, speeds=[1, 1])))
+    assert (comparison.verdict.doubt is not None) == bool(overrun)
+    for result in (run, comparison):
+        outcome = changes.CellOutcome(runs=[result], loads=[watch_of([CALM] * 8)])
+        monkeypatch.setattr(changes, "current", outcome)
+        with nullcontext() if overrun else pytest.raises(ClaimError):
+            claims(LAB, {"it was fast": Timed(False)})
 
 
 def test_an_outcome_knows_the_load_of_the_cells_that_it_depends_on():
