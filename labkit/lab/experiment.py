@@ -21,7 +21,7 @@ from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.intake import queue_names
 from labkit.clients.producer import Producer
 from labkit.clients.worker import State, Worker
-from labkit.errors import BrokenProgramError, CancelledError, WaitTimeoutError
+from labkit.errors import BrokenProgramError, BrokerError, CancelledError, WaitTimeoutError
 from labkit.lab import retry_queues
 from labkit.lab.fault_schedule import Fault
 from labkit.lab.final_depths import FinalDepths
@@ -338,9 +338,21 @@ class Experiment:
             if producer.error is not None
         )
         gaps = f" Warning: {self.ledger.gaps[0]}." if self.ledger.gaps else ""
-        workers = "" if self.programs.by_name and not states else f"Workers: {states or 'none'}."
+        workers = f"Workers: {states}." if states else ""
+        if not states and not self.programs.by_name:
+            workers = self._describe_queues()
         state = f"{workers}{self.programs.state()}{failures}{gaps}".strip()
         return "\n".join([state, *describe_holders(self.ledger, self.programs, self.workers)])
+
+    def _describe_queues(self) -> str:
+        """Return what the broker counts in each queue, which includes consumers that the lab didn't start."""
+        sentences = []
+        with ignoring(BrokerError):
+            for queue in self.queues or self.ledger.routing.queues.copy():
+                ready, consumers = self._session.depth(queue)
+                contents = f"{plural(ready, 'ready message')} and {plural(consumers, 'consumer')}"
+                sentences.append(f"The queue {queue!r} has {contents}.")
+        return " ".join(sentences) or "The lab hasn't started any workers."
 
     # --- the end ----------------------------------------------------------------------------
 

@@ -55,7 +55,7 @@ class CellFinder:
         with_id = [cell for cell in lesson.cells if cell.id == request.handle]
         if with_id or (self._handles_are_ids and request.handle):
             self._handles_are_ids = True
-            return with_id
+            return with_id or self._originals(lesson, request)
         if request.label:
             # A pasted copy of a cell has the same label.
             labeled = [cell for cell in lesson.cells if cell.label == request.label]
@@ -65,6 +65,13 @@ class CellFinder:
         if seen_before := [cell for cell in lesson.cells if cell.id == self._ids.get(request.handle)]:
             return seen_before
         return _most_similar(lesson, request.source)
+
+    def _originals(self, lesson: LessonFile, request: Request) -> list[Cell]:
+        """Return the cells that an unsaved cell is an exact copy of."""
+        # Without a label, a single line may match a cell of another section by coincidence.
+        if not request.label and "\n" not in request.source.strip():
+            return []
+        return [cell for cell in lesson.cells if cell.has_source(request.source)]
 
     def _rank(self, lesson: LessonFile, request: Request, cell: Cell) -> tuple[bool, bool, bool, bool, int]:
         """Return a sort key for cells that look alike; the most likely cell has the smallest."""

@@ -25,6 +25,21 @@ class Execution:
     succeeded: bool = False
     load: LoadWatch = field(default_factory=LoadWatch)
 
+    def performs(self, step: Cell) -> bool:
+        """Return True if this is a run of that step, or of a copy that takes its place.
+
+        A cell that the learner has added counts as a copy if it uses the lab to assign all of the step's variables.
+        """
+        if self.cell is not None:
+            if self.cell.id == step.id or self.cell.is_copy_of(step):
+                return True
+            # Only the lesson's own cells have labels, and none of them replaces another.
+            if bool(self.cell.label) == bool(step.label):
+                return False
+        names = names_in(self.source)
+        results = names_in(step.source).assigns
+        return "lab" in names.inputs and bool(results) and results <= names.assigns
+
 
 class CellHistory:
     """The latest run of each cell in one kernel; ``variables`` are the names that the kernel has defined."""

@@ -23,7 +23,7 @@ from labkit.lesson import changes
 from labkit.lesson.cards import card, html_lines
 from labkit.lesson.cell_finder import CellFinder, Request
 from labkit.lesson.cell_history import CellHistory, Execution
-from labkit.lesson.cell_names import names_in
+from labkit.lesson.cell_names import acts_on_lab, names_in
 from labkit.lesson.kept_programs import keep, mention_edits, provide
 from labkit.lesson.lesson_file import SET_UP, Cell, LessonFile, find_lesson
 from labkit.lesson.notebook_paths import VS_CODE_VARIABLE
@@ -43,6 +43,7 @@ class CellHooks:
         self._section: str | None = None  # that of the present experiment
         # The source of its cells by their ids, in the order in which they first ran
         self._ran: dict[str, str] = {}
+        self._executions: list[Execution] = []  # in the present experiment, including those of unsaved cells
         self._taps: list[open_labs.Tap] = []  # those of the set-up cell
         self._skipped = False  # a step of the experiment above the present cell, in the same section
         self._in_hook = False  # True while ``before`` runs other cells
@@ -147,13 +148,17 @@ class CellHooks:
                 self._postpone(cell, needed)
                 return
             self._ran[cell.id] = source
-            self._skipped = any(self._was_skipped(step) for step in lesson.above(cell))
         self._write_programs(lesson, cell, source)
         self._execution = self._record(lesson, cell, source)
         self._execution.load.start()
+        if lesson.independent and cell:
+            self._skipped = any(self._was_skipped(step) for step in lesson.above(cell))
         changes.current.adapted = bool(cell and cell.adapted)
         if cell and cell.is_outcome:
-            steps = [self._history.latest(step) for step in lesson.experiment_of(cell)]
+            steps = [
+                self._latest_version(step) or self._history.latest(step)
+                for step in lesson.experiment_of(cell)
+            ]
             inputs = [self._shell.user_ns.get(name) for name in sorted(names_in(source).inputs)]
             executions = [*filter(None, steps), self._execution]
             changes.current = changes.CellOutcome(
@@ -166,15 +171,25 @@ class CellHooks:
             self._is_guarded = cell.adapted or bool(changes.current.changes)
 
     def _record(self, lesson: LessonFile, cell: Cell | None, source: str) -> Execution:
-        return self._history.start(cell, source, changes.changes_in(lesson, cell, source))
+        execution = self._history.start(cell, source, changes.changes_in(lesson, cell, source))
+        self._executions.append(execution)
+        return execution
+
+    def _latest_version(self, step: Cell) -> Execution | None:
+        """Return the present experiment's latest run of this step or of the learner's copy of it, if there is one."""
+        for execution in reversed(self._executions):
+            if execution.performs(step):
+                return execution
+        return None
 
     def _first_needed(self, lesson: LessonFile, cell: Cell, source: str) -> Cell | None:
         """Return the first cell of the section that has to run, or run again, before this one."""
         needed = [self._history.first_stale(lesson, cell, source)]
         for step in lesson.experiment_of(cell) if cell.is_outcome else ():
-            execution = self._history.latest(step)
-            still_valid = step.id in self._ran or self._is_baseline(lesson, step, cell)
-            if not (execution and execution.succeeded and still_valid):
+            execution = self._latest_version(step)
+            if execution is None and (not acts_on_lab(step.source) or self._is_baseline(lesson, step, cell)):
+                execution = self._history.latest(step)
+            if not (execution and execution.succeeded):
                 needed.append(step)
         return min(filter(None, needed), key=lesson.cells.index, default=None)
 
@@ -184,7 +199,9 @@ class CellHooks:
 
     def _was_skipped(self, step: Cell) -> bool:
         """Return True if the experiment lacks this step. A finished run outlasts a visit to another section."""
-        return step.uses_lab and step.id not in self._ran and not self._has_finished_run(step)
+        if not (step.uses_lab and acts_on_lab(step.source)):
+            return False
+        return self._latest_version(step) is None and not self._has_finished_run(step)
 
     def _has_finished_run(self, step: Cell) -> bool:
         execution = self._history.latest(step)
@@ -195,6 +212,7 @@ class CellHooks:
         """Show which cell has to run first, instead of running this one."""
         self._postponed = True
         self._ran.pop(cell.id, None)
+        self._executions = [earlier for earlier in self._executions if not earlier.performs(cell)]
         execution = self._history.latest(needed)
         first_line = needed.source.strip().partition("\n")[0]
         if execution is not None and not execution.succeeded:
@@ -250,6 +268,7 @@ class CellHooks:
         take_interventions()  # they concerned the experiment that has just ended
         self._section = section
         self._ran = {}
+        self._executions = []
 
     def _run_again(self, lesson: LessonFile, cells: list[Cell]) -> None:
         """Run these cells of the section in a new experiment. Their outputs are in the notebook already."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import symtable
 from dataclasses import dataclass
 from functools import lru_cache
@@ -27,6 +28,23 @@ def names_in(source: str) -> CellNames:
     imports = {symbol.get_name() for symbol in module.get_symbols() if symbol.is_imported()}
     inputs = _globals_read(module) - assigns - imports
     return CellNames(frozenset(inputs), frozenset(assigns), frozenset(imports))
+
+
+@lru_cache(maxsize=512)
+def acts_on_lab(source: str) -> bool:
+    """Return False if a cell needs the lab only for RabbitMQ's version, or in functions that it merely defines."""
+    try:
+        statements = ast.parse(source.replace("lab.version", "version")).body
+    except (SyntaxError, ValueError):
+        return False
+    ways_to_lab = {"lab"}
+    for statement in statements:
+        names = {node.id for node in ast.walk(statement) if isinstance(node, ast.Name)}
+        if names & ways_to_lab:
+            if not isinstance(statement, ast.FunctionDef):
+                return True
+            ways_to_lab.add(statement.name)
+    return False
 
 
 def _globals_read(scope: symtable.SymbolTable) -> set[str]:

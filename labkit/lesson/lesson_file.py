@@ -44,6 +44,10 @@ class Cell:
         """Return True if this is the cell's saved source, apart from surrounding whitespace."""
         return self.source.strip() == source.strip()
 
+    def is_copy_of(self, other: Cell) -> bool:
+        """Return True if both cells began as the same cell of the lesson. A duplicate keeps the label."""
+        return bool(self.label) and self.label == other.label
+
     @property
     def is_outcome(self) -> bool:
         """Whether this cell reports what happened in an experiment."""

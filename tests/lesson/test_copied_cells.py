@@ -1,0 +1,95 @@
+"""An outcome cell reports the experiment that has just run, also from a copied cell or after going back to it."""
+
+import copy
+
+import nbformat
+import pytest
+from support.changed_lessons import YOUR_VERSION, learner_in
+from support.kernels import NOTEBOOK
+
+from labkit.lesson.cell_hooks import NOT_READY
+from labkit.lesson.cell_names import acts_on_lab
+
+EXPERIMENT = "run-forgetful"
+OUTCOME = "claim-forgetful"
+THREE_EMAILS = ("count = 5", "count = 3")
+
+
+@pytest.fixture(scope="module")
+def lesson_08(broker, tmp_path_factory):
+    with learner_in("08", tmp_path_factory.mktemp("lesson")) as learner:
+        yield learner
+
+
+@pytest.fixture
+def learner(lesson_08):
+    """A learner who has run the cells above the experiment. Any cell that a test adds is removed afterward."""
+    notebook = lesson_08.client.nb
+    cells = list(notebook.cells)
+    for cell_id in ("watch-py", "read-numbers", "predict-figures"):
+        lesson_08.run(cell_id)
+    yield lesson_08
+    notebook.cells = cells
+    nbformat.write(notebook, lesson_08.folder / NOTEBOOK)
+
+
+def duplicate(learner, how):
+    notebook = learner.client.nb
+    original = learner.cell(EXPERIMENT)
+    cell = copy.deepcopy(original)
+    cell.id = "copy"
+    if how == "pasted as text":
+        cell.metadata = {}
+    notebook.cells.insert(notebook.cells.index(original) + 1, cell)
+    if how != "unsaved":
+        nbformat.write(notebook, learner.folder / NOTEBOOK)
+
+
+@pytest.mark.parametrize("how", ["unsaved", "saved", "pasted as text"])
+def test_an_edited_copy_takes_the_place_of_the_experiment(learner, how):
+    duplicate(learner, how)
+    assert NOT_READY in learner.run(OUTCOME)
+    learner.run("copy", THREE_EMAILS)
+    assert YOUR_VERSION in learner.run(OUTCOME)
+    assert "skipped" not in learner.run("copy", ("count = 5", "count = 1 / 0"))
+    assert NOT_READY in learner.run(OUTCOME)
+    learner.run(EXPERIMENT)
+    assert "What happened: 0, 1, 0" in learner.run(OUTCOME)
+
+
+@pytest.mark.parametrize("how", ["unsaved", "saved"])
+def test_an_exact_copy_is_the_original_experiment(learner, how):
+    duplicate(learner, how)
+    learner.run("copy")
+    assert "What happened: 0, 1, 0" in learner.run(OUTCOME)
+
+
+def test_a_function_stays_defined_during_a_visit_to_another_section(learner):
+    learner.run("watch-py")
+    learner.run(EXPERIMENT, THREE_EMAILS)
+    assert YOUR_VERSION in learner.run(OUTCOME)
+
+
+def test_a_stuck_consumer_in_a_cell_is_neither_missing_nor_a_skipped_step(learner):
+    learner.run("watch-py")
+    prefetch = ("    first =", "    channel.basic_qos(prefetch_count=1)\n    first =")
+    stuck = (
+        "    lab.wait(",
+        "    lab.wait(lambda: done and lab.depth('tasks')[0] == 4, 'it')\n    lab.wait(",
+    )
+    shown = learner.run(EXPERIMENT, prefetch, stuck, ('emails")', 'emails", timeout=0.1)'))
+    assert "4 ready messages and 1 consumer" in shown
+    assert "skipped" not in shown
+
+
+@pytest.mark.parametrize(
+    ("source", "acts"),
+    [
+        ("lab.queue('a')", True),
+        ("print(lab.version)", False),
+        ("def fill(): lab.queue('a')", False),
+        ("def fill(): lab.queue('a')\ndef start(): fill()\nstart()", True),
+    ],
+)
+def test_a_cell_acts_on_the_lab_only_through_code_that_it_runs(source, acts):
+    assert acts_on_lab(source) is acts
