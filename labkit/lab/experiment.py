@@ -21,7 +21,7 @@ from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.intake import queue_names
 from labkit.clients.producer import Producer
 from labkit.clients.worker import State, Worker
-from labkit.errors import BrokenProgramError, BrokerError, CancelledError, WaitTimeoutError
+from labkit.errors import BrokenProgramError, BrokerError, CancelledError, ManagementError, WaitTimeoutError
 from labkit.lab import retry_queues
 from labkit.lab.fault_schedule import Fault
 from labkit.lab.final_depths import FinalDepths
@@ -30,8 +30,10 @@ from labkit.lab.missing_tasks import MissingTasks
 from labkit.lab.open_taps import OpenTaps
 from labkit.lab.stalls import describe_holders
 from labkit.ledger import Ledger
+from labkit.ledger.dead_ends import record_dead_ends
 from labkit.loads import LoadSampler
 from labkit.management.api_objects import POLLED_QUEUE
+from labkit.management.topology import Topology
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import Programs
 from labkit.programs.suspicions import show_warning
@@ -363,8 +365,21 @@ class Experiment:
             self.depths.allow_other_messages(queue)
             if queue in self.queues and queue not in task_queues:
                 self.queues.remove(queue)
+        self._record_dead_ends()
         self.missing.record(self.depths.leftovers, self.producers)
         self.depths.record()
+
+    def _record_dead_ends(self) -> None:
+        counts = self.ledger.counts()
+        if not (counts.dead_lettered or counts.lost or counts.waiting or counts.unknown):
+            return
+        republishers = [
+            worker.name
+            for worker in self.workers
+            if worker.settings.retries is not None or worker.settings.on_error == "dead-letter"
+        ]
+        with ignoring(BrokerError, ManagementError):
+            record_dead_ends(self.ledger, Topology.read(self._session.management), republishers=republishers)
 
     def raise_if_ended(self) -> None:
         """Raise CancelledError if another thread has abandoned this experiment, or cancelled what the lab does."""

@@ -282,6 +282,9 @@ class MissingTasks:
         published = {event.task_id for event in ledger.events({Kind.PUBLISHED})}
         confirmed = {event.task_id for event in ledger.events({Kind.CONFIRMED})}
         unsafe = clues.can_be_lost or dropped or down or not published <= confirmed or self._queue_deleted()
+        unsafe = unsafe or any(
+            queue.drops_by and queue.dead_end for queue in ledger.routing.queues.copy().values()
+        )
         # Automatic deliveries that no worker read may have been on their way to one that lost its connection.
         taken = clues.acknowledged + (0 if dropped else clues.automatic)
         return fate_of(missing, replace(clues, others=self.others or taken > 0, can_be_lost=unsafe))

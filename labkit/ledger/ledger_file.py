@@ -288,6 +288,7 @@ def _queues(header: dict[str, Any]) -> dict[str, QueueSettings]:
             durable=_field(fields, "durable", True),
             delivery_limit=_whole(fields, "delivery_limit", 0, 2**64),
             drops_by=_field(fields, "drops_by", ""),
+            dead_end=_field(fields, "dead_end", ""),
         )
         for name, fields in saved.items()
     }

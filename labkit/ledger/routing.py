@@ -22,12 +22,16 @@ DROPPING_SETTINGS = ("message-ttl", "max-length", "max-length-bytes")
 
 @dataclass(frozen=True)
 class QueueSettings:
-    """The settings that decide whether a queue keeps its messages. ``drops_by`` is one of DROPPING_SETTINGS, or ""."""
+    """The settings that decide whether a queue keeps its messages.
+
+    ``drops_by`` is one of DROPPING_SETTINGS, or "". ``dead_end`` says why its dead letters reach no queue, or is "".
+    """
 
     type: str = "classic"
     durable: bool = True
     delivery_limit: int | None = None
     drops_by: str = ""
+    dead_end: str = ""
 
 
 @dataclass

@@ -152,6 +152,12 @@ def _remarks(state: RunState, ending: Ending) -> str:
         remarks += f"; {_tasks_were(state, unacked)} processed but never acknowledged"
     if 0 < len(held := tally.done_but_held()) < tally.total:
         remarks += f"; {_tasks_were(state, held)} processed but not acknowledged"
+    if tally.count(states.LOST, REJECTED):
+        dead_ends = {
+            queue.dead_end for queue in state.ledger.routing.queues.copy().values() if queue.dead_end
+        }
+        if dead_ends:
+            remarks += f"; {min(dead_ends)}"
     if not remarks and (deliveries := ending.repeated_deliveries):
         most = max(deliveries.values())
         how = f"delivered {most:,} times" if len(deliveries) == 1 and most > 2 else "redelivered"

@@ -102,7 +102,9 @@ class LabObserver:
         topology = Topology.of(self._lab.broker)
         for name in list(self._seen.queues):
             if (queue := topology.queues.get(name)) is not None:
-                targets = frozenset(topology.dead_letter_queues(name, [name]) - {name, ""})
+                targets = frozenset(
+                    topology.dead_letter_queues(name, [name]) & (topology.queues.keys() - {name})
+                )
                 self._seen.queues[name] = DeclaredQueue(queue.durable, targets, queue.delays)
         self.answers += 1
 

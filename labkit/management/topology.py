@@ -146,6 +146,29 @@ class Topology:
             return set()
         return self.routes(exchange, *self._dead_letter_keys(queue, routing_keys))
 
+    def dead_end(self, queue: str) -> str:
+        """Return why RabbitMQ drops everything that this queue dead-letters, as a clause, or "" if it may not."""
+        known = self.queues.get(queue)
+        if known is None or (name := known.dead_letter_exchange) is None:
+            return ""
+        # With this strategy, a quorum queue keeps its dead letters until they can be routed.
+        if known.setting("dead-letter-strategy") == "at-least-once":
+            return ""
+        key = known.dead_letter_routing_key
+        if not name:
+            return f"the dead-letter queue “{key}” doesn't exist" if key and key not in self.queues else ""
+        exchange = self._exchanges.get(name)
+        if exchange is None:
+            return f"the dead-letter exchange “{name}” doesn't exist"
+        bindings = self._bindings.get(name, {})
+        if exchange.alternate or any(binding.onwards for binding in bindings):
+            return ""
+        if not bindings:
+            return f"no queue is bound to the dead-letter exchange “{name}”"
+        if key and exchange.type in ("direct", "topic") and not self.routes(name, key):
+            return f"no queue is bound to the dead-letter exchange “{name}” with the key “{key}”"
+        return ""
+
     def _dead_letter_keys(self, queue: str, routing_keys: Iterable[str]) -> Iterable[str]:
         """Return the routing keys of a dead letter: its own, unless the queue has another one for it."""
         known = self.queues.get(queue)

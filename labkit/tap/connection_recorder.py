@@ -324,8 +324,8 @@ class ConnectionRecorder:
             dead_lettered = self.recorder.queues.dead_letters(delivery.queue)
             if dead_lettered:
                 self.recorder.ids.moved(delivery.message.fingerprint, task_id)
-            else:
-                self.recorder.request_topology()  # a policy may be new
+            # A policy may be new, or the dead-letter queue may be missing.
+            self.recorder.request_topology()
             self.session.reject(task_id, number, dead_lettered=dead_lettered)
 
     def _record_republished(self, held: HeldDelivery, copy: Copy) -> None:

@@ -15,6 +15,7 @@ from labkit.base.log import ignoring, logger
 from labkit.base.ports import LOOPBACK
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
+from labkit.ledger.dead_ends import record_dead_ends
 from labkit.ledger.evidence import AUTO_ACK, FOREIGN_AUTO_ACK
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.session import Session
@@ -362,9 +363,15 @@ class Tap(TcpProxy):
 
         async def update() -> None:
             await asyncio.sleep(self._topology_read + TOPOLOGY_INTERVAL - self._loop.time())
+            ledger = self.ledger
+            asked = ledger.now()
+            # Earlier rejections have been checked, and their dead-letter queue may have been deleted since.
+            waited = self._loop.time() - self._topology_read
             self._topology_request, self._topology_read = None, self._loop.time()
             try:
-                self._recorder.update_topology(await self._loop.run_in_executor(None, self._read_topology))
+                topology = await self._loop.run_in_executor(None, self._read_topology)
+                self._recorder.update_topology(topology)
+                record_dead_ends(ledger, topology, since=asked - waited, until=asked)
             except Exception as error:
                 self._recorder.record_failure("the broker's queues and bindings", error)
 

@@ -60,3 +60,9 @@ def test_a_changed_run_with_a_poison_message_is_explained(edits, done, learner):
 def test_a_broken_worker_is_diagnosed(mistake, expected, learner):
     learner.run("worker", mistake)
     assert expected in learner.run("limit-run")
+
+
+def test_without_the_dead_letter_queue_both_bad_emails_are_lost(learner):
+    edits = {"worker": ('channel.queue_declare("failed", durable=True)', "")}
+    assert learner.explained("limit-outcome", edits, "run.counts.lost, run.counts.dead_lettered") == (2, 0)
+    assert "“failed” doesn't exist" in learner.value("str(run.explain())")

@@ -47,7 +47,10 @@ def reveal_limit(lab: Lab, prediction: Prediction, run: Run) -> None:
         " rejected it with requeue=False.",
         restated="How many times did a worker crash?",
     )
-    print(describe_dead_letters(reasons, "failed"))
+    if any(queue.name == "failed" for queue in lab.management.queues()):
+        print(describe_dead_letters(reasons, "failed"))
+    else:
+        print("There is no queue named 'failed'.")
     lesson.claims(
         lab,
         {

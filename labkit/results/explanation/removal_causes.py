@@ -59,11 +59,19 @@ _SENTENCES = {
     Removal.REFUSED: "RabbitMQ didn't accept {tasks} from the producer",
     Removal.UNKNOWN: "The lab can't tell why {tasks} left the queue",
 }
+# The removals that go through a queue's dead-letter exchange, if it has one
+_DEAD_LETTERING = (
+    Removal.REJECTED,
+    Removal.DELIVERY_LIMIT,
+    Removal.EXPIRED,
+    Removal.QUEUE_LIMIT,
+)
 
 
 def removals(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence for each cause that removed tasks, starting with the known cause that removed the most."""
     by_cause = facts.once(removals_of)
+    yield from _dead_ends(facts)
     for cause in sorted(by_cause, key=lambda cause: (cause is Removal.UNKNOWN, -len(by_cause[cause]))):
         trails = by_cause[cause]
         if cause not in _SENTENCES:
@@ -89,6 +97,17 @@ def unroutable(facts: RunFacts) -> Iterator[str]:
             f"There was no queue named {queue_names((trail.queue for trail in trails), 'or')}, so RabbitMQ dropped"
             f" {tasks} as unroutable"
         )
+
+
+def _dead_ends(facts: RunFacts) -> Iterator[str]:
+    by_dead_end: defaultdict[str, list[Trail]] = defaultdict(list)
+    for cause in _DEAD_LETTERING:
+        for trail in facts.once(removals_of).get(cause, ()):
+            if trail.outcome is Outcome.LOST and trail.settings and trail.settings.dead_end:
+                by_dead_end[trail.settings.dead_end].append(trail)
+    for dead_end, trails in by_dead_end.items():
+        tasks = words_for(facts, sorted(trails, key=lambda trail: trail.published))
+        yield f"{tasks.subject} {tasks.was} lost because {as_plain_text(dead_end)}"
 
 
 def _limits(facts: RunFacts, cause: Removal, trails: list[Trail]) -> Iterator[str]:

@@ -134,6 +134,8 @@ def _removal_by_worker(trail: Trail) -> Removal | None:
         return Removal.REJECTED
     if last.end != Kind.DEAD_LETTERED:
         return None
+    if trail.outcome is Outcome.LOST and trail.settings and trail.settings.dead_end:
+        return Removal.REJECTED
     # Only a tap tells a rejection from a copy that the worker published to a dead-letter queue.
     is_copy = trail.exit_note or (last.result and not last.mode.probed)
     return Removal.GIVEN_UP if is_copy else Removal.REJECTED_TO_EXCHANGE
