@@ -35,6 +35,10 @@ _signal.signal(_signal.SIGINT, lambda *_: None)
 _cell_ended.set()
 _watcher.join()
 """
+# IPython shows its hooks a cell's source from before this transformation.
+SUBSTITUTE = """get_ipython().input_transformers_post.append(
+    lambda lines: {code!r}.splitlines(True) if "".join(lines).strip() == {source!r} else lines
+)"""
 
 
 def core(path):
@@ -96,7 +100,7 @@ def kernel_of(client, **settings):
             yield client
 
 
-def interrupt(client, cell, moment, sign):
+def interrupt(client, cell, moment, sign, code=None):
     """Run a cell of a NotebookClient, and press the stop button when the expression ``moment`` is true in its kernel.
 
     ``sign`` is the path of a file that the kernel makes then. Returns whether it struck: a cell may be faster. The cell
@@ -104,10 +108,14 @@ def interrupt(client, cell, moment, sign):
 
     Python only prints a KeyboardInterrupt that it raises while it deletes an object, and the cell goes on. Like a
     person, this presses the button again then.
+
+    A lesson sees a new, unsaved cell. With ``code``, it sees its own unchanged cell, while the kernel runs that code.
     """
-    watched = nbformat.v4.new_code_cell(
-        WATCHED_CELL.format(moment=moment, sign=str(sign), source=cell.source)
-    )
+    source = WATCHED_CELL.format(moment=moment, sign=str(sign), source=code or cell.source)
+    watched = nbformat.v4.new_code_cell(source)
+    if code:
+        run_silently(client, SUBSTITUTE.format(code=source, source=cell.source.strip()))
+        watched = nbformat.v4.new_code_cell(cell.source, id=cell.id)
     watched.metadata["tags"] = ["raises-exception"]
     over, pressed = threading.Event(), threading.Event()
 
@@ -131,6 +139,8 @@ def interrupt(client, cell, moment, sign):
         over.set()
         presses.join()
         sign.unlink(missing_ok=True)
+    if code:
+        run_silently(client, "get_ipython().input_transformers_post.pop()")
     cell.outputs = watched.outputs
     return pressed.is_set() and any(output.output_type == "error" for output in watched.outputs)
 
