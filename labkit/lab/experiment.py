@@ -32,7 +32,7 @@ from labkit.lab.stalls import describe_holders
 from labkit.ledger import Ledger
 from labkit.ledger.dead_ends import record_dead_ends
 from labkit.loads import LoadSampler
-from labkit.management.api_objects import POLLED_QUEUE
+from labkit.management.api_objects import POLLED_QUEUE, RUN_ID
 from labkit.management.topology import Topology
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import Programs
@@ -97,6 +97,8 @@ class Experiment:
                 raft=session.broker.raft,
                 reuse_connections=session.reuse_connections,
             )
+            self.sampler.carryover = self.missing.counters.carryover
+            self.sampler.baselines = self.missing.counters.baselines
             self.sampler.take_baseline()
             self.sampler.sample()
         return self.sampler
@@ -182,6 +184,10 @@ class Experiment:
             properties = parameters.client_properties
             parameters = copy.copy(given)
             parameters.client_properties = properties
+        # The other nodes of given parameters are the caller's own objects, which outlive this run.
+        for node in every_node(parameters) if given is None else [parameters]:
+            run_id = self.missing.counters.carryover.run_id
+            node.client_properties = {**(node.client_properties or {}), RUN_ID: run_id}
         if polled_queue:
             for node in every_node(parameters):
                 node.client_properties = {**(node.client_properties or {}), POLLED_QUEUE: polled_queue}
@@ -368,6 +374,7 @@ class Experiment:
         self._record_dead_ends()
         self.missing.record(self.depths.leftovers, self.producers)
         self.depths.record()
+        self.missing.counters.end(self.sampler)
 
     def _record_dead_ends(self) -> None:
         counts = self.ledger.counts()
@@ -402,6 +409,7 @@ class Experiment:
     def _stop_parts(self) -> None:
         # An ExitStack runs these in reverse order.
         with contextlib.ExitStack() as cleanup:
+            cleanup.callback(self.missing.counters.end, self.sampler)
             for proxy in self._latency_proxies.values():
                 cleanup.callback(proxy.close)
             cleanup.callback(self.at_end.close)

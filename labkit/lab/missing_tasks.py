@@ -10,6 +10,7 @@ import time
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 
 from labkit.base.log import ignoring, logger
 from labkit.base.waiting import becomes_true
@@ -18,11 +19,11 @@ from labkit.clients.worker import Worker
 from labkit.errors import BrokerError, ManagementError, QueueMissingError
 from labkit.lab.lab_session import LabSession
 from labkit.lab.queue_census import QueueCensus
+from labkit.lab.queue_counters import QueueCounters
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.fate import Clues, fate_of, in_order_of_leaving, never_existed
-from labkit.management.api_objects import DEFAULT_AGE, Queue
-from labkit.management.topology import Topology
+from labkit.management.api_objects import DEFAULT_AGE
 
 METRICS_POLL_INTERVAL = 0.2  # seconds between two requests for what unobserved consumers do
 METRICS_TIMEOUT = 15.0  # seconds for the broker to count what they did; a quorum queue counts every 5 s
@@ -42,25 +43,17 @@ class MissingTasks:
         self.client_queues: set[str] = set()  # those that the lab's own clients publish to or consume from
         self._dead_letter_queues: set[str] = set()  # as far as they have been looked up
         self._session, self._ledger, self._queues, self._workers = session, ledger, queues, workers
-        self._counted: dict[
-            str, Queue
-        ] = {}  # what the queues had counted when the experiment began to use them
-        self._before: dict[str, Queue] | None = None  # and all queues when it began to use the first one
         self._last: tuple[int, Clues | None] = 0, None  # how many tasks were missing, and the clues
         self._unchanged_since = 0.0  # monotonic
 
+    @cached_property
+    def counters(self) -> QueueCounters:
+        """What the broker has counted for the experiment's queues."""
+        return QueueCounters(self._session, self._ledger)
+
     def begin(self, queue: str, *, fresh: bool) -> None:
         """Count for this queue from now on. A ``fresh`` queue has no earlier messages."""
-        api, self._counted[queue] = self._session.management, Queue(queue)
-        with ignoring(BrokerError, ManagementError):
-            if self._before is None:
-                self._before = {}
-                self._before = {each.name: each for each in api.queues()}
-            if not fresh:
-                self._counted[queue] = api.queue(queue)
-                self._ledger.routing.add_queue(self._counted[queue])
-        if fresh and self._before:
-            self._before.pop(queue, None)
+        self.counters.begin(queue, fresh=fresh)
 
     # --- the queues --------------------------------------------------------------------------
 
@@ -79,21 +72,16 @@ class MissingTasks:
 
     def _only_collects_dead_letters(self, queue: str) -> bool:
         """Return True for a dead-letter queue that no client uses: its tasks are finished, not waiting."""
-        if queue in self.client_queues or queue not in self._counted or self._ledger.routing.uses(queue):
+        if (
+            queue in self.client_queues
+            or queue not in self.counters.baselines
+            or self._ledger.routing.uses(queue)
+        ):
             return False
         if queue not in self._dead_letter_queues:
             with ignoring(BrokerError, ManagementError):
-                self._dead_letter_queues = self._read_dead_letter_queues()
+                self._dead_letter_queues = self.counters.dead_letter_queues(self.counters.baselines)
         return queue in self._dead_letter_queues
-
-    def _read_dead_letter_queues(self) -> set[str]:
-        """Return the queues into which the experiment's queues dead-letter their messages."""
-        topology = Topology.read(self._session.management)
-        return {
-            target
-            for queue in self._counted
-            for target in topology.dead_letter_queues(queue, [queue]) - {queue}
-        }
 
     def _notice(self, queue: str) -> None:
         """Check the queue's consumers. After a reconnect the broker may list a worker twice, by the same name."""
@@ -118,56 +106,13 @@ class MissingTasks:
 
     def clues(self) -> Clues | None:
         """Return what the broker counted for others; None if it does not answer, or has reset its counters."""
-        api, records = self._session.management, self._ledger.worker_records()
         try:
-            channels = [
-                one
-                for one in api.channels()
-                if one.worker not in records and not self._counted.keys().isdisjoint(one.queues)
-            ]
-            self.others = self.others or bool(channels)
-            queues = [api.queue(name) for name in self._counted]
-            moved = self._dead_lettered(queues)
+            unobserved = self.counters.unobserved_channels()
+            self.others = self.others or bool(unobserved)
+            return self.counters.clues(unobserved, others=self.others)
         except (BrokerError, ManagementError):
             logger.debug("Could not read the broker's counters", exc_info=True)
             return None
-        for queue in queues:
-            self._ledger.routing.add_queue(queue)
-        held = sum(one.unacknowledged for one in queues)
-        acknowledged = automatic = 0
-        for now, before in zip(queues, self._counted.values(), strict=True):
-            if now.acknowledged < before.acknowledged or now.automatic < before.automatic:
-                return None
-            acknowledged += now.acknowledged - before.acknowledged
-            automatic += now.automatic - before.automatic
-        for worker in records.values():
-            held -= worker.unacknowledged
-            acknowledged -= worker.acknowledged
-            automatic -= worker.automatic
-        # The lab's own workers also acknowledge what they move to a retry queue, but record it only as delayed.
-        retried = (event.worker for event in self._ledger.events({Kind.DELAYED}))
-        acknowledged -= sum(name in records and not records[name].is_process for name in retried)
-        return Clues(
-            # The channels' metrics are newer than the queues'. Only the queues' include clients that use basic.get.
-            max(sum(channel.unacknowledged for channel in channels), held),
-            max(0, acknowledged),
-            max(0, automatic),
-            moved,
-            can_be_lost=any(one.drops for one in queues),
-            counted_late=any(one.type == "quorum" for one in queues),
-        )
-
-    def _dead_lettered(self, queues: Sequence[Queue]) -> int:
-        """Count the messages that the broker itself moved from these queues to their dead-letter queues."""
-        if all(one.dead_letter_exchange is None for one in queues):
-            return 0
-        arrived = 0
-        for name in self._read_dead_letter_queues():
-            with ignoring(QueueMissingError):
-                before = (self._before or {}).get(name, Queue(name))
-                arrived += _arrived(self._session.management.queue(name)) - _arrived(before)
-        by_workers = sum(event.worker is not None for event in self._ledger.events({Kind.DEAD_LETTERED}))
-        return max(0, arrived - by_workers)
 
     def settled(self, missing: int) -> bool:
         """Return True if others will do nothing more with ``missing`` tasks that are in no queue.
@@ -184,7 +129,8 @@ class MissingTasks:
             return True
         self.taken = clues.acknowledged + clues.automatic
         age = DEFAULT_AGE if clues.counted_late else self._session.overview.statistics_age
-        return not clues.holding and (self.taken >= missing or now - self._unchanged_since >= age)
+        is_explained = self.taken >= missing and self.taken - missing >= self.counters.max_carryover
+        return not clues.holding and (is_explained or now - self._unchanged_since >= age)
 
     # --- the end -----------------------------------------------------------------------------
 
@@ -252,7 +198,7 @@ class MissingTasks:
         return by_queue
 
     def _record_if_unroutable(self, missing_queue: str, task_ids: list[str]) -> bool:
-        if missing_queue in (self._before or {}) or not never_existed(missing_queue, self._ledger):
+        if missing_queue in self.counters.existing or not never_existed(missing_queue, self._ledger):
             return False
         for task_id in task_ids:
             self._ledger.record(fate_of(1, Clues(no_such_queue=True)), task_id, note=NO_SUCH_QUEUE)
@@ -291,12 +237,7 @@ class MissingTasks:
 
     def _queue_deleted(self) -> bool:
         with ignoring(BrokerError, ManagementError):
-            return bool(self._counted) and not self._counted.keys() <= {
+            return bool(self.counters.baselines) and not self.counters.baselines.keys() <= {
                 queue.name for queue in self._session.management.queues()
             }
         return False
-
-
-def _arrived(queue: Queue) -> int:
-    """Return how many messages the queue has received, as far as its counters show."""
-    return queue.ready + queue.unacknowledged + queue.acknowledged + queue.automatic

@@ -46,6 +46,8 @@ class Load:
         prefetch: The prefetch count of the worker's consumers, or 0 if it is unlimited or unknown.
         balance: The ``outstanding`` deliveries and the total prefetch ``limit`` of the worker's open channels, or None
             if they are unknown.
+        at_least: True if a run's final totals are only lower bounds, for example because a channel closed before its
+            last report. It is always False in a sample, whose counts lag in any case.
     """
 
     worker: str
@@ -58,6 +60,7 @@ class Load:
     late: bool = False
     prefetch: int = 0
     balance: Balance | None = field(default=None, compare=False, repr=False)
+    at_least: bool = False
 
     @classmethod
     def of(cls, worker: str, source: object, prefetch: int = 0) -> Load:
@@ -77,7 +80,14 @@ class Load:
         stale, late = self.stale or other.stale, self.late or other.late
         prefetch = max(self.prefetch, other.prefetch)
         balance = _joint_balance(self.balance, other.balance)
-        return replace(self, **sums, stale=stale, late=late, prefetch=prefetch, balance=balance)
+        at_least = self.at_least or other.at_least
+        return replace(
+            self, **sums, stale=stale, late=late, prefetch=prefetch, balance=balance, at_least=at_least
+        )
+
+    def is_behind(self, other: Load) -> bool:
+        """Return True if this load has fewer deliveries or fewer acknowledgements than the other."""
+        return self.delivered < other.delivered or self.acknowledged < other.acknowledged
 
     def agrees(self, other: Load, counts: tuple[str, ...] = COUNTED) -> bool:
         """Return True if both loads have the same value for each attribute named in ``counts``."""
@@ -99,10 +109,12 @@ class RunningTotal:
 
     Attributes:
         present: False once the channel has closed.
+        was_reset: True if the counters have started over, which loses whatever they hadn't reported yet.
     """
 
     def __init__(self, baseline: Load) -> None:
         self.present = True
+        self.was_reset = False
         self._before = Load(
             baseline.worker,
             -baseline.delivered,
@@ -110,12 +122,13 @@ class RunningTotal:
             -baseline.redelivered,
             automatic=-baseline.automatic,
         )
-        self._now = Load(baseline.worker)
+        self._now = baseline
         self._updated_at = time.monotonic()
 
     def update(self, counts: Load, *, restarted: bool = False) -> None:
         """Record the latest counts. The counters are treated as reset if they went down or if ``restarted`` is True."""
         if restarted or counts.delivered < self._now.delivered:
+            self.was_reset = True
             self._before += replace(self._now, unacknowledged=0, late=False, balance=None)
         self._now = counts
         self._updated_at = time.monotonic()

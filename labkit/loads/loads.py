@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from labkit.base.words import plural
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger
-from labkit.loads.load import Balance, Load
+from labkit.loads.load import Balance, Load, total
 from labkit.loads.reconcile import Reconciliation, expected_loads, reconcile
 
 if TYPE_CHECKING:
@@ -73,9 +73,11 @@ class Loads:
     """Everything that the broker counted during a run.
 
     Attributes:
-        final: The last counts for each worker, by name. A worker that the broker never reported is marked ``late``.
+        final: The last counts for each worker, by name. A worker that the broker never reported is marked ``late``,
+            and totals that may be too low are marked ``at_least``.
         samples: The counts over time.
-        total: The queues' own totals, which are kept even after a channel closes.
+        total: The queues' own totals, which are kept even after a channel closes. It is None if they are unknown, or
+            may include messages that aren't this run's.
         settled: True if the counts matched the lab's record or stopped changing before the timeout.
         problem: Why the last sample failed, or "" if it didn't.
         statistics_age: How old this broker's statistics can be, in seconds. It is None in runs saved by earlier
@@ -127,6 +129,8 @@ class Loads:
         return {
             "final": [_counts(load) for load in self.final.values()],
             "total": _counts(self.total) if self.total else None,
+            "at_least": [name for name, load in self.final.items() if load.at_least],
+            "total_at_least": self.total is not None and self.total.at_least,
             "settled": self.settled,
             "problem": self.problem,
             "statistics_age": self.statistics_age,
@@ -160,10 +164,14 @@ class Loads:
             if "queues" in saved:
                 samples = [_with_queues(*pair) for pair in zip(samples, saved["queues"], strict=True)]
             age = saved.get("statistics_age")
+            queues = None
+            if saved.get("total"):
+                queues = replace(_load(**saved["total"]), at_least=bool(saved.get("total_at_least")))
+            inexact = set(saved.get("at_least", _unaccounted_for(finals, queues)))
             return cls(
-                final={load.worker: load for load in finals},
+                final={load.worker: replace(load, at_least=load.worker in inexact) for load in finals},
                 samples=[_with_depth(sample, depth) for sample, depth in zip(samples, depths, strict=True)],
-                total=_load(**saved["total"]) if saved.get("total") else None,
+                total=queues,
                 settled=bool(saved.get("settled", True)),
                 problem=str(saved.get("problem", "")),
                 statistics_age=None if age is None else float(age),
@@ -175,10 +183,18 @@ class Loads:
             ) from error
 
 
+def _unaccounted_for(finals: Sequence[Load], queues: Load | None) -> list[str]:
+    """Return the workers whose totals may be too low, for a saved run that doesn't name them."""
+    if queues is not None and queues.agrees(total(finals)):
+        return []
+    return [load.worker for load in finals if load.stale or load.late]
+
+
 def _counts(load: Load) -> dict[str, Any]:
-    """Return a load's fields without its balance, which is saved apart so that the rows keep their format."""
+    """Return a load's fields, except for those that are saved separately so that the rows keep their format."""
     counts = asdict(replace(load, balance=None))
     del counts["balance"]
+    del counts["at_least"]
     return counts
 
 

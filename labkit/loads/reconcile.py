@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from labkit.base.words import listed, plural
-from labkit.ledger import Ledger
+from labkit.ledger import Kind, Ledger
 from labkit.loads.load import COUNTED, Load, total
 
 MOST_DIFFERENCES = 3  # that the sentence names
@@ -46,24 +47,30 @@ class Reconciliation:
 
 def expected_loads(ledger: Ledger) -> dict[str, Load]:
     """Return what the broker should have counted for each worker, according to the ledger."""
-    workers = ledger.worker_records().items()
-    return {name: Load.of(name, worker) for name, worker in workers if worker.connections or worker.delivered}
+    # The lab's own workers also acknowledge what they move to a retry queue, but record it only as delayed.
+    retried = Counter(event.worker for event in ledger.events({Kind.DELAYED}))
+    expected = {}
+    for name, worker in ledger.worker_records().items():
+        if worker.connections or worker.delivered:
+            expected[name] = Load.of(name, worker)
+            if not (worker.is_process or worker.auto_ack):
+                expected[name] = replace(expected[name], acknowledged=worker.acknowledged + retried[name])
+    return expected
 
 
 def certain_deliveries(ledger: Ledger) -> dict[str, int]:
     """Return by worker the deliveries that the broker will show, sooner or later.
 
-    They are those of the lab's connected workers; none if a worker had to reconnect, because the broken connection's
-    counts may be gone.
+    They are those of the lab's workers that have stayed connected. Nothing is certain once a node has gone down.
     """
-    workers = ledger.worker_records()
-    if any(worker.connections > 1 for worker in workers.values()):
+    if any(ledger.events({Kind.BROKER_DOWN})):
         return {}
-    return {
-        name: worker.delivered
-        for name, worker in workers.items()
-        if worker.delivered and worker.state == "connected" and not (worker.foreign or worker.probed)
-    }
+    certain = {}
+    for name, worker in ledger.worker_records().items():
+        stayed_connected = worker.state == "connected" and worker.connections == 1
+        if worker.delivered and stayed_connected and not (worker.foreign or worker.probed):
+            certain[name] = worker.delivered
+    return certain
 
 
 def reconcile(
@@ -108,8 +115,8 @@ def reconcile(
 
 def _reason(load: Load, what: str, more: bool, settled: bool, reconnected: bool) -> str:
     """Return why the broker counted more, or less, than the ledger."""
-    if more and what == "acknowledged":
-        return "another client with the same name also sent acknowledgements"
+    if more and (what == "acknowledged" or not (load.stale or reconnected)):
+        return "the cause is unknown"
     if more:
         return "the worker disconnected before reading all of its deliveries"
     if what == "acknowledged" and load.automatic:

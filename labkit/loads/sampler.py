@@ -25,7 +25,9 @@ from labkit.errors import (
     QueueMissingError,
     WaitTimeoutError,
 )
-from labkit.ledger import Ledger
+from labkit.ledger import Kind, Ledger
+from labkit.loads.attribution import Attribution
+from labkit.loads.carryover import Carryover
 from labkit.loads.common_prefix import common_prefix
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
 from labkit.loads.loads import Depth, Loads, QueueSample, Sample
@@ -52,7 +54,8 @@ class LoadSampler(threading.Thread):
             count comes from the management API and can be several seconds old.
         raft: A function that returns the Raft state of each member of a quorum queue. Like ``depth``, it is called
             in the sampler's thread.
-        reuse_connections: A function that returns a context manager, inside which ``depth`` is called for each queue.
+        reuse_connections: A function that returns a context manager, inside which ``depth`` is called. The thread
+            stays inside it for as long as it runs.
 
     Attributes:
         samples: The samples so far.
@@ -60,6 +63,8 @@ class LoadSampler(threading.Thread):
         extra_queues: A function that is called before every sample and returns more queues to watch.
         history: For how many seconds samples and closed channels are kept, or None to keep all of them. Set it
             for a sampler that runs indefinitely. A worker is forgotten along with its last channel.
+        carryover: What earlier runs may have left in the broker's statistics. A lab sets it.
+        baselines: What each queue had counted before the run. Any other queue is counted from its first sample.
     """
 
     def __init__(
@@ -77,6 +82,11 @@ class LoadSampler(threading.Thread):
         self.problem = ""
         self.extra_queues: Callable[[], Iterable[str]] = tuple  # called before every sample
         self.history: float | None = None
+        self.carryover = Carryover()
+        self.baselines: Mapping[str, Queue] = {}
+        self._final_total: Load | None = None
+        self._missing_queues: set[str] = set()  # those that the API has stopped listing at some point
+        self._already_connected: set[str] = set()  # the workers with a channel that is older than the run
         self._statistics_age: float | None = None
         self._management = management.copy()
         self._queues = list(queues)
@@ -95,9 +105,10 @@ class LoadSampler(threading.Thread):
 
     def run(self) -> None:
         """Take samples until ``stop()`` is called, even if some of them fail. Call ``start()`` instead of this."""
-        while not self._stop_event.is_set():
-            self.sample()
-            self._stop_event.wait(self._interval)
+        with self._reuse_connections():
+            while not self._stop_event.is_set():
+                self.sample()
+                self._stop_event.wait(self._interval)
 
     def watch(self, queue: str) -> None:
         """Add a queue whose consumers should be sampled."""
@@ -109,7 +120,18 @@ class LoadSampler(threading.Thread):
         """Exclude everything that the open channels have counted so far, because it belongs to earlier runs."""
         with self._lock, ignoring(LabError):  # the next sample reports the problem
             channels = self._management.channels()
-            self._channel_baselines = {channel.name: Load.of(channel.worker, channel) for channel in channels}
+            recorded = expected_loads(self._ledger)
+            self._channel_baselines = {}
+            for channel in channels:
+                # Sampling can begin in the middle of a run, whose workers keep what they have done so far.
+                delivered = recorded.get(channel.worker, Load("")).delivered
+                if channel.run_id != self.carryover.run_id and not 0 < channel.delivered <= delivered:
+                    self._channel_baselines[channel.name] = Load.of(channel.worker, channel)
+
+    @property
+    def counted(self) -> Load:
+        """What the broker is known to have counted for this run so far."""
+        return self._final_total or total(self.so_far().final.values())
 
     def sample(self) -> Sample | None:
         """Take a sample now and append it to ``samples``. You can call this from any thread.
@@ -161,6 +183,7 @@ class LoadSampler(threading.Thread):
                 shown = {load.worker: load.delivered for load in sample.loads}
                 late = any(shown.get(name, 0) < count for name, count in certain.items())
                 late = late and not sample.online  # 4.0 stops counting when one of several nodes has died
+                late = late and not self._missing_queues  # a deleted queue takes its last counts with it
                 settled = not late and self._settled(expected, unchanged=now - since >= age)
             limit = timeout if timeout is not None else max(3 * age, LATE_TIMEOUT * late)
             no_answer = sample is None and not self.samples
@@ -212,20 +235,13 @@ class LoadSampler(threading.Thread):
 
     def _read(self) -> Sample:
         self._queues += set(self.extra_queues()).difference(self._queues)
-        channels = self._management.channels()
+        for name in self._queues:
+            self.carryover.begin(name)
+        channels = self.carryover.current(self._management.channels())
         self._count_channels({channel.name: channel for channel in channels})
         self._read_age()
         queues = self._read_queues()
-        for name, queue in queues.items():
-            # Without the unacknowledged ones: the queues' count of them is the oldest of all.
-            counted = Load(
-                "", queue.delivered, queue.acknowledged, queue.redelivered, automatic=queue.automatic
-            )
-            running = self._queue_totals.setdefault(name, RunningTotal(counted))
-            restarted = self._has_restarted(queue.leader, running.age)
-            running.update(counted, restarted=restarted)
-            fetched = Load("", queue.fetched)
-            self._fetch_totals.setdefault(name, RunningTotal(fetched)).update(fetched, restarted=restarted)
+        self._count_queues(queues)
         # In a sample, a worker that has reconnected is there, even though an earlier channel of it is closed.
         connected = {running.load.worker for running in self._channel_totals.values() if running.present}
         loads = tuple(replace(load, stale=name not in connected) for name, load in self._by_worker().items())
@@ -259,10 +275,25 @@ class LoadSampler(threading.Thread):
             if len(self._queues) <= 1:
                 return {name: self._management.queue(name) for name in self._queues}
             listed = {queue.name: queue for queue in self._management.queues(common_prefix(self._queues))}
-        except (QueueMissingError, BrokerError, ManagementError):
+        except QueueMissingError:
+            listed = {}
+        except (BrokerError, ManagementError):
             logger.debug("Could not sample the queues", exc_info=True)
             return {}
+        self._missing_queues |= self._queue_totals.keys() - listed.keys()
         return {name: listed[name] for name in self._queues if name in listed}
+
+    def _count_queues(self, queues: Mapping[str, Queue]) -> None:
+        for name, queue in queues.items():
+            if name not in self._queue_totals:
+                baseline = self.baselines.get(name)
+                if baseline is None or not baseline.reported:
+                    baseline = queue
+                self._queue_totals[name] = RunningTotal(_queue_load(baseline))
+                self._fetch_totals[name] = RunningTotal(Load("", baseline.fetched))
+            restarted = self._has_restarted(queue.leader, self._queue_totals[name].age)
+            self._queue_totals[name].update(_queue_load(queue), restarted=restarted)
+            self._fetch_totals[name].update(Load("", queue.fetched), restarted=restarted)
 
     def _has_restarted(self, node: str, age: float) -> bool:
         """Return True if this node restarted after the last counts of its queue, which are ``age`` seconds old."""
@@ -275,6 +306,10 @@ class LoadSampler(threading.Thread):
         return False
 
     def _count_channels(self, channels: Mapping[str, Channel]) -> None:
+        for name in (self._channel_baselines.keys() & self._channel_totals.keys()) - channels.keys():
+            # It opened before the run and closed without a delivery, so it took no part.
+            if not self._channel_totals[name].load.delivered:
+                del self._channel_totals[name]
         # A channel that opens later may reuse the name of one that has closed.
         self._channel_baselines = {
             name: baseline for name, baseline in self._channel_baselines.items() if name in channels
@@ -284,6 +319,8 @@ class LoadSampler(threading.Thread):
                 baseline = replace(self._channel_baselines.get(name, Load("")), worker=channel.worker)
                 running = self._channel_totals.setdefault(name, RunningTotal(baseline))
                 running.update(Load.of_channel(channel))
+                if name in self._channel_baselines:
+                    self._already_connected.add(channel.worker)
         for name, running in self._channel_totals.items():
             running.present = name in channels
 
@@ -341,27 +378,30 @@ class LoadSampler(threading.Thread):
 
     def _loads(self, settled: bool, statistics_age: float) -> Loads:
         with self._lock:
-            queues = self._total()
-            # A channel's totals arrive before its first report of unacknowledged messages.
-            final = {
-                name: replace(load, late=load.late and not load.delivered)
-                for name, load in self._by_worker().items()
-            }
-            closed = [load for load in final.values() if load.stale]
-            # Some left before the broker showed them at all, or it is too busy to have shown them yet.
-            expected = expected_loads(self._ledger)
-            not_shown = [Load(name, late=True) for name in expected if name not in final]
-            closed += [load for load in not_shown if expected[load.worker].delivered]
-            if self.samples:
-                final |= {load.worker: load for load in not_shown}
-            certain = certain_deliveries(self._ledger)
-            late = any(
-                load.delivered < certain.get(name, 0) for name, load in final.items() if load not in closed
+            attribution = Attribution(
+                self._by_worker(),
+                self._ledger,
+                settled=settled,
+                carryover=self.carryover.max_messages(self._queues),
+                already_connected=self._already_connected,
             )
-            if len(closed) == 1 and queues is not None and not late:
-                final[closed[0].worker] = _remainder(closed[0], queues, final.values())
-            ordered = {name: final[name] for name in sorted(final, key=natural)}
-            return Loads(ordered, list(self.samples), queues, settled, self.problem, statistics_age)
+            counted = self._total()
+            if counted is not None:
+                counted = replace(counted, at_least=self._queues_lost_counts())
+            queues = attribution.queue_totals(counted)
+            self._final_total = queues
+            final = attribution.worker_totals(queues) if self.samples else {}
+            return Loads(final, list(self.samples), queues, settled, self.problem, statistics_age)
+
+    def _queues_lost_counts(self) -> bool:
+        """Return True if a queue was deleted or the broker went down, which discards the latest counts."""
+        was_reset = any(running.was_reset for running in self._queue_totals.values())
+        return was_reset or bool(self._missing_queues) or any(self._ledger.events({Kind.BROKER_DOWN}))
+
+
+def _queue_load(queue: Queue) -> Load:
+    """Return a queue's totals, without the unacknowledged messages: its count of those is the oldest of all."""
+    return Load("", queue.delivered, queue.acknowledged, queue.redelivered, automatic=queue.automatic)
 
 
 def _queue_samples(queues: Mapping[str, Queue], channels: Iterable[Channel]) -> tuple[QueueSample, ...]:
@@ -387,13 +427,3 @@ def _worker_load(channels: list[Load]) -> Load:
     open_channels = [load for load in channels if not load.stale]
     late = any(load.late for load in open_channels) if open_channels else all(load.late for load in channels)
     return replace(sum(channels[1:], channels[0]), late=late)
-
-
-def _remainder(load: Load, queues: Load, loads: Iterable[Load]) -> Load:
-    """Return the load of a closed channel: what the queues counted and no other worker had."""
-    others = total(other for other in loads if other.worker != load.worker)
-    rest = {what: getattr(queues, what) - getattr(others, what) for what in COUNTED}
-    if any(rest[what] < getattr(load, what) for what in rest):
-        return load  # the queues' counts are older than this worker's
-    automatic = min(max(queues.automatic - others.automatic, load.automatic), rest["delivered"])
-    return replace(load, **rest, automatic=automatic, stale=True, late=False)

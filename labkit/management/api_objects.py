@@ -27,6 +27,8 @@ DROPPING = ("max-length", "max-length-bytes", "message-ttl", "expires", "deliver
 
 # A polling worker has no consumer that ties its channel to a queue, so it names one in this client property.
 POLLED_QUEUE = "polled_queue"
+# Workers of different runs can share a name, so the lab's workers identify their run in this client property.
+RUN_ID = "labkit_run"
 
 Row = Mapping[str, Any]  # one object of an answer
 
@@ -208,6 +210,7 @@ class Connection:
         product: The name of the client library.
         polled_queue: For a polling worker, the first queue that it polls.
         heartbeat: The heartbeat timeout in seconds, or 0 if heartbeats are off.
+        run_id: For a worker thread of a lab, the run that it belongs to.
     """
 
     name: str
@@ -218,6 +221,7 @@ class Connection:
     product: str
     polled_queue: str = ""
     heartbeat: int = 0
+    run_id: str = field(default="", repr=False)
 
     @property
     def label(self) -> str:
@@ -237,6 +241,7 @@ class Connection:
             product=string_at(row, "client_properties", "product"),
             polled_queue=string_at(row, "client_properties", POLLED_QUEUE),
             heartbeat=integer_at(row, "timeout"),
+            run_id=string_at(row, "client_properties", RUN_ID),
         )
 
 
@@ -343,6 +348,7 @@ class Channel:
         reported: Whether the channel has reported statistics since it subscribed or started polling. Until then,
             ``unacknowledged`` is 0.
         standby: The queues for which it only stands by, as with a single active consumer.
+        run_id: For a worker thread of a lab, the run that it belongs to.
     """
 
     name: str
@@ -358,6 +364,7 @@ class Channel:
     prefetch: int
     reported: bool = True
     standby: tuple[str, ...] = ()
+    run_id: str = field(default="", repr=False)
 
     @property
     def consumer_count(self) -> int:
@@ -395,6 +402,7 @@ class Channel:
             prefetch=_most_generous(consumers) if consumers else integer_at(row, "prefetch_count"),
             reported=reported,
             standby=tuple(sorted(standby)),
+            run_id=client.run_id if client else "",
             **counts,
         )
 

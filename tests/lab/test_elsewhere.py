@@ -131,7 +131,7 @@ def test_tasks_stay_handed_over_when_an_unmonitored_consumer_with_automatic_acks
 
 
 def test_an_unmonitored_consumer_that_dies_loses_no_unacknowledged_task(lab):
-    queue = lab.queue("shared")
+    queue = lab.queue("only-counters-show-the-consumer")  # so no earlier test may have used this name
     with PikaConsumer(lab, queue, dies_in=2) as consumer:
         lab.publish(queue, tasks.equal(4))
         consumer.join(TIMEOUT)
@@ -271,6 +271,7 @@ def test_the_clues_decide_what_happened_to_three_missing_tasks(clues, others, dr
     if dropped:
         ledger.record(Kind.CRASHED, None, "Ada")
     missing = MissingTasks(None, ledger, [], [])
+    missing.counters = SimpleNamespace(baselines={})
     missing.others = others
     assert missing.fate(3, clues) is kind
 

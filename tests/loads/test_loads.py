@@ -329,7 +329,7 @@ def test_counts_of_a_queue_are_added_up_over_a_restart_even_if_the_new_ones_are_
     for uptime, delivered, acknowledged in ((1000, 0, 0), (1000, 5, 5), (0, 7, 6), (1000, 7, 6)):
         broker.up_for[""], broker.totals["q"] = uptime, (delivered, acknowledged, 0)
         sampler.sample()
-    assert sampler.final(timeout=0).total == Load("", 12, 11)
+    assert sampler.final(timeout=0).total == Load("", 12, 11, at_least=True)
 
 
 def test_a_user_who_may_not_list_the_nodes_keeps_sampling_after_a_gap(monkeypatch):
@@ -433,7 +433,9 @@ def test_every_worker_has_a_load_even_if_its_counts_are_late():
     sampler = LoadSampler(broker, ["q"], ledger)
     broker.listed = []
     loads = sampler.final(timeout=0)
-    assert loads.final == {name: Load(name, late=True) for name in ("Ada", "Ben", "Cleo")}
+    assert loads.final == {
+        name: Load(name, late=True, at_least=name != "Cleo") for name in ("Ada", "Ben", "Cleo")
+    }
     assert not loads.settled
     comparison = loads.reconcile(ledger)
     assert not comparison.agrees
@@ -465,7 +467,10 @@ def test_loads_are_not_guessed_while_several_workers_counts_are_late():
     sampler.sample()
     broker.totals["q"] = (6, 6, 0)
     broker.shows("Ada", 0, 0, 0)
-    assert sampler.final(timeout=0).final == {"Ada": Load("Ada"), "Ben": Load("Ben", late=True)}
+    assert sampler.final(timeout=0).final == {
+        "Ada": Load("Ada", at_least=True),
+        "Ben": Load("Ben", late=True, at_least=True),
+    }
 
 
 def test_final_waits_for_counts_that_are_certain_to_arrive():
@@ -533,7 +538,7 @@ def test_expected_loads_follow_from_the_ledger():
             "3 fewer acknowledgements for a (auto-ack deliveries aren't counted as acknowledgements)",
         ),
         (
-            Load("a", 5, 3),
+            Load("a", 5, 3, stale=True),
             True,
             "2 more deliveries for a (the worker disconnected before reading all of its deliveries)",
         ),
