@@ -73,7 +73,7 @@ def draw_totals(comparison: Comparison, caveat: str, target: Target) -> Surface:
     title = incomplete if incomplete and from_api else _totals_title(runs, counts)
     chart = framed(comparison, title, sentence, source, target)
     if incomplete:
-        consequence = "they may be too low" if from_api else "they aren't used"
+        consequence = "some totals are unknown" if from_api else "they aren't used"
         chart.caveat(f"{incomplete}, so {consequence}.", ALARM)
     chart.caveat(caveat, ALARM)
     _note_incomplete(chart, comparison)
@@ -116,10 +116,13 @@ def _totals_sentence(counts: dict[str, int | None]) -> str:
 
 
 def _delivered(run: ChartInput, from_api: bool) -> dict[str, int | None]:
-    """Return each worker's deliveries; None if the API never reported on that worker."""
+    """Return each worker's deliveries; None if the API doesn't have that worker's exact total."""
     if from_api:
-        loads = loads_text.loads_of(run)
-        return {load.worker: None if loads_text.is_unknown(run, load) else load.delivered for load in loads}
+        counts = {}
+        for load in loads_text.loads_of(run):
+            is_inexact = loads_text.is_unknown(run, load) or loads_text.is_lower_bound(run, load)
+            counts[load.worker] = None if is_inexact else load.delivered
+        return counts
     return {name: run.facts.deliveries_per_worker[name] for name in run.in_order(run.facts.workers)}
 
 

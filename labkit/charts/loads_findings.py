@@ -36,7 +36,7 @@ def caveat(run: ChartInput, series: LoadSeries) -> str:
     """Return why the API's statistics cannot do justice to this run, and what to do; "" if they can."""
     sentences = [_sampling_problem(run, series)]
     if incomplete := incomplete_counters(run):
-        sentences.append(f"{incomplete}, so the totals may be too low.")
+        sentences.append(f"{incomplete}, so some totals may be too low.")
     return " ".join(filter(None, [*sentences, run.loads.note]))
 
 

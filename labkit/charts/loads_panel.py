@@ -278,7 +278,7 @@ def _words_for_zero(run: ChartInput, series: LoadSeries, row: Row) -> list[str]:
     if row.kind == "others" and any(load.automatic for load in finals.values()):
         return ["auto-ack"]
     if (load := finals.get(row.name)) and load.automatic:
-        count = f"{count_prefix(run)}{load.automatic:,}"
+        count = f"{count_prefix(run, load)}{load.automatic:,}"
         return [f"auto-ack: {count} delivered", f"auto-ack: {count}", "auto-ack", "auto"]
     if acks_early(run):
         return ["0 (acks before work)", "acks early", "0"]

@@ -10,6 +10,7 @@ from labkit.loads.series import LoadSeries
 MOST_NAMED = 4  # workers that a sentence names one by one
 MAX_IN_TITLE = 3  # workers that a title names one by one
 UNEQUAL_LOADS = 1.5  # the ratio between two workers' mean loads from which equal totals are misleading
+DISCONNECT = "a disconnect"
 
 
 def loads_of(run: ChartInput) -> list[Load]:
@@ -21,12 +22,14 @@ def is_unknown(run: ChartInput, load: Load) -> bool:
     """Return True if the broker never reported this worker's totals, and the queue's own don't prove them zero."""
     if not load.late:
         return False
+    if load.at_least:
+        return True
     queues = run.loads.total
     return queues is None or not 0 < queues.delivered == total(run.loads.final.values()).delivered
 
 
 def interruption(run: ChartInput) -> str:
-    """Return after what the API's counters are incomplete, such as "a broker restart"; "" if nothing happened.
+    """Return what may have left the API's counters incomplete, such as "a broker restart", or "".
 
     RabbitMQ counts by channel, so whatever a channel did after its last report vanishes with it.
     """
@@ -38,12 +41,16 @@ def interruption(run: ChartInput) -> str:
         return "a reconnect"
     behind = [load for load in loads if not load.late and _is_behind(run, load)]
     if any(load.stale for load in behind):
-        return "a disconnect"
-    return "a delay in the broker's statistics" if behind and not run.loads.settled else ""
+        return DISCONNECT
+    if behind and (not run.loads.settled or any(load.at_least for load in behind)):
+        return "a delay in the broker's statistics"
+    return ""
 
 
 def _is_behind(run: ChartInput, load: Load) -> bool:
     """Return True if the API has counted less for this worker than it did, or may have."""
+    if load.at_least:
+        return True
     record = run.facts.records.get(load.worker)
     if record is not None:
         return load.delivered < record.delivered or load.acknowledged < record.acknowledged
@@ -51,15 +58,22 @@ def _is_behind(run: ChartInput, load: Load) -> bool:
     return load.stale and (queues is None or not queues.agrees(total(run.loads.final.values())))
 
 
+def is_lower_bound(run: ChartInput, load: Load) -> bool:
+    """Return True if this worker's totals may be too low. A watch and older saved runs don't mark all of those."""
+    return load.at_least or (_is_behind(run, load) and bool(interruption(run)))
+
+
 def incomplete_counters(run: ChartInput) -> str:
     """Return that the API's counters are incomplete, without a final period; "" if they aren't."""
     cause = interruption(run)
-    return cause and f"The API's counters are incomplete after {cause}"
+    if cause and any(_is_behind(run, load) for load in run.loads.final.values()):
+        return f"The API's counters are incomplete after {cause}"
+    return ""
 
 
-def count_prefix(run: ChartInput) -> str:
-    """Return the sign to put before a count that may be too low, or ""."""
-    return "≥" if interruption(run) else ""
+def count_prefix(run: ChartInput, load: Load) -> str:
+    """Return the sign to put before this worker's totals if they may be too low, or ""."""
+    return "≥" if is_lower_bound(run, load) else ""
 
 
 def _unknown(run: ChartInput) -> list[str]:
@@ -108,8 +122,7 @@ def sentence(run: ChartInput) -> str:
     rows = [load for load in loads_of(run) if not is_unknown(run, load)]
     if not rows:
         return f"The broker reported no counts. {run.loads.problem}".rstrip()
-    verb = "reported delivering" if interruption(run) else "delivered"
-    sentences = [f"The broker {verb} {_deliveries(rows)}."]
+    sentences = [f"The broker delivered {_deliveries(run, rows)}."]
     if held := [load for load in rows if load.unacknowledged]:
         first, *rest = held
         clauses = [
@@ -137,10 +150,14 @@ def sentence(run: ChartInput) -> str:
     return " ".join(sentences)
 
 
-def _deliveries(rows: list[Load]) -> str:
+def _deliveries(run: ChartInput, rows: list[Load]) -> str:
     """Return a phrase such as "5 messages to Ada and 3 to Ben"."""
     counts = [load.delivered for load in rows]
     names = [called(load.worker) for load in rows]
+    if any(is_lower_bound(run, load) for load in rows):
+        if len(rows) <= MOST_NAMED:
+            return listed([f"{_amount(run, load)} to {called(load.worker)}" for load in rows])
+        return f"{_lower_bound(sum(counts))} to {len(rows):,} workers"
     if not any(counts):
         return "no messages"
     if len(rows) > MOST_NAMED:
@@ -150,6 +167,16 @@ def _deliveries(rows: list[Load]) -> str:
         return f"{plural(counts[0], 'message')} each to {listed(names)}"
     amounts = [plural(counts[0], "message") if counts[0] else "no messages", *map(_or_none, counts[1:])]
     return listed([f"{amount} to {name}" for amount, name in zip(amounts, names, strict=True)])
+
+
+def _amount(run: ChartInput, load: Load) -> str:
+    if is_lower_bound(run, load):
+        return _lower_bound(load.delivered)
+    return plural(load.delivered, "message") if load.delivered else "no messages"
+
+
+def _lower_bound(messages: int) -> str:
+    return f"at least {plural(messages, 'message')}" if messages else "an unknown number of messages"
 
 
 def _reconciliation(run: ChartInput) -> Reconciliation | None:
@@ -178,11 +205,12 @@ def telling_totals(run: ChartInput, series: LoadSeries) -> dict[str, list[str]]:
     is_even = len(known) == len(areas) and len({load.delivered for load in known}) == 1
     is_deceptive = is_even and max(areas) > UNEQUAL_LOADS * min(areas)
     handover = None if interruption(run) else series.handover
-    if has_curves and (len(known) > MOST_NAMED or not (handover or is_deceptive)):
+    has_moved = series.handover is not None and interruption(run) in ("", DISCONNECT)
+    if has_curves and (len(known) > MOST_NAMED or not (has_moved or is_deceptive)):
         return {}
     totals = {}
     for load in known:
-        lines = [f"{count_prefix(run)}{load.delivered:,} delivered"]
+        lines = [f"{count_prefix(run, load)}{load.delivered:,} delivered"]
         if handover and load.worker in handover.requeued:
             lines += [
                 f"\N{MINUS SIGN} {load.acknowledged:,} acked",

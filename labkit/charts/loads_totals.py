@@ -56,7 +56,7 @@ def draw(chart: Chart, given: list[ChartInput]) -> float:
         panel.rows(names, most, width=width)
         panel.set_ylim(lines[at // columns] - 0.5, -0.5)
         known = {row: load for row, load in enumerate(rows) if not is_unknown(run, load)}
-        (_draw_low if low else _draw_all)(panel, known, used, count_prefix(run))
+        (_draw_low if low else _draw_all)(panel, known, used, run)
         for row in set(range(len(rows) or 1)) - known.keys():
             panel.label(0, row, "no data", color=GREY)
         if len(given) == len(parts):
@@ -85,10 +85,11 @@ def _headings(runs: list[ChartInput]) -> tuple[str, list[str]]:
     return f"Deliveries per worker in {len(runs)} runs, on the same scale", with_names(runs, titles)
 
 
-def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str], prefix: str) -> None:
+def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str], run: ChartInput) -> None:
     """Draw a bar for each count of each worker."""
     height = BAR_HEIGHT / (len(used) * BAR_HEIGHT + WORKER_GAP)  # of a row
     for row, load in loads.items():
+        prefix = count_prefix(run, load)
         for number, what in enumerate(used):
             y, value = row + (number - (len(used) - 1) / 2) * height, getattr(load, what)
             if value:
@@ -96,11 +97,12 @@ def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str], pref
             panel.label(value, y, f"{prefix}{value:,} {STYLES[what].label}", color=INK if value else GREY)
 
 
-def _draw_low(panel: Panel, loads: Mapping[int, Load], used: Sequence[str], prefix: str) -> None:
+def _draw_low(panel: Panel, loads: Mapping[int, Load], used: Sequence[str], run: ChartInput) -> None:
     """Draw one bar for each worker, with what it acknowledged inside."""
     for row, load in loads.items():
         panel.barh(row, load.delivered, 0.8, **STYLES["delivered"].patch_style())
         panel.barh(row, load.acknowledged, 0.45, **STYLES["acknowledged"].patch_style())
+        prefix = count_prefix(run, load)
         label = f"{prefix}{load.delivered:,}"
         if len(used) > 1:
             label += f" / {prefix}{load.acknowledged:,}"

@@ -24,7 +24,7 @@ COUNTS = (
     "raw_unacknowledged",
     "direct_ready",
 )
-DTYPES = {"seconds": "float64", "worker": TEXT, **dict.fromkeys(COUNTS, "Int64")}
+DTYPES = {"seconds": "float64", "worker": TEXT, **dict.fromkeys(COUNTS, "Int64"), "at_least": "boolean"}
 
 
 def loads_frame(loads: Loads) -> DataFrame:
@@ -39,7 +39,21 @@ def loads_frame(loads: Loads) -> DataFrame:
         *_rows(earlier, earlier_series, list(series.workers), origin),
         *_rows(samples[len(earlier) :], series, list(series.workers), origin),
     ]
+    undercounted = _undercounted(loads, samples)
+    for row in rows:
+        if "delivered" in row:
+            row["at_least"] = row["worker"] in undercounted
     return frame_of_rows(rows, DTYPES)
+
+
+def _undercounted(loads: Loads, samples: list[Sample]) -> set[str]:
+    """Return the workers whose last sample may fall short of their totals."""
+    workers = set()
+    for last in samples[-1].loads if samples else ():
+        final = loads.final.get(last.worker, last)
+        if final.at_least or last.is_behind(final) or (final.stale and loads.origin is None):
+            workers.add(last.worker)
+    return workers
 
 
 def _rows(

@@ -32,6 +32,9 @@ def find_handover(loads: Loads) -> Handover | None:
     held = {load.worker: _unanswered(load) for load in gone}
     # If a worker rejected tasks before it left, some of them may be among the redelivered ones.
     adds_up = tasks == sum(held.values()) and not any(load.late or load.redelivered for load in gone)
+    # Lower bounds can add up by chance, unless exact redeliveries confirm a single worker's count.
+    if total(heirs).at_least or (len(gone) > 1 and total(gone).at_least):
+        adds_up = False
     return Handover(list(held), [load.worker for load in heirs], tasks, held if adds_up else {})
 
 

@@ -103,8 +103,8 @@ class Loads:
         """Return the numbers behind the load chart as a pandas DataFrame, with one row per sample and worker.
 
         The columns are ``seconds``, ``worker``, ``unacknowledged``, ``own_ready``, ``ready``, ``total_unacknowledged``,
-        ``delivered``, ``acknowledged``, ``redelivered``, ``raw_unacknowledged`` and ``direct_ready``. A count is
-        missing wherever the management API had none. The manual's page on pandas defines every column.
+        ``delivered``, ``acknowledged``, ``redelivered``, ``raw_unacknowledged``, ``direct_ready`` and ``at_least``. A
+        count is missing wherever the management API had none. The manual's page on pandas defines every column.
         """
         from labkit.loads.frame import loads_frame  # which builds on this module
 

@@ -59,9 +59,7 @@ class LoadSeries:
         self.ready = self._ready_curve(self.samples)
         self.handover = None if scrolls else find_handover(loads)  # its totals would span many disconnects
         self._first_counted = self._first_counted_delivery(self.samples)
-        self._totals_are_complete = (
-            loads.total is not None and 0 < loads.total.delivered <= total(loads.final.values()).delivered
-        )
+        self._totals_are_complete = _has_complete_totals(loads)
         by_name = [{load.worker: load for load in sample.loads} for sample in samples]
         names = dict.fromkeys(itertools.chain(loads.final, *by_name))
         self.workers = {name: self._worker_curve(name, [row.get(name) for row in by_name]) for name in names}
@@ -245,6 +243,15 @@ class LoadSeries:
         return highest(
             Peak(at_least, None if ceiling is None else max(ceiling, at_least)) for ceiling in ceilings
         )
+
+
+def _has_complete_totals(loads: Loads) -> bool:
+    """Return True if the workers' totals include every delivery."""
+    workers = total(loads.final.values())
+    if loads.total is None or loads.total.at_least:
+        # Only a run, which has an origin, marks the totals that may be too low.
+        return loads.origin is not None and workers.delivered > 0 and not workers.at_least
+    return 0 < loads.total.delivered <= workers.delivered
 
 
 def _is_connected(load: Load) -> bool:

@@ -59,3 +59,10 @@ def test_an_undisturbed_run_shows_what_the_api_counted():
     run = undercounted([])
     assert [bar.get_width() for bar in totals_chart(run).axes[0].patches] == [5, 2]
     assert "5 messages to Ada and 2 to Ben" in charts.loads(run).sentence
+
+
+def test_only_the_totals_that_may_be_too_low_are_marked():
+    chart = charts.loads(Loads({"Ada": Load("Ada", 3, 2, at_least=True), "Ben": Load("Ben", 5, 5)}))
+    assert {"≥3 delivered", "≥2 acknowledged", "5 delivered"} <= set(words(chart))
+    assert "at least 3" in chart.sentence and "at least 5" not in chart.sentence
+    assert "3" not in chart.title

@@ -37,3 +37,10 @@ def test_a_queue_without_workers_keeps_its_rows():
     frame = Loads(samples=[Sample(5.0, (), 3, 0), Sample(6.0, (), 8, 0)]).to_dataframe()
     assert frame[["seconds", "ready"]].to_numpy().tolist() == [[0, 3], [1, 8]]
     assert frame.worker.isna().all()
+
+
+def test_totals_that_may_be_too_low_are_marked():
+    loads = sampled(Ada=[2, 1, 0], Ben=[2, 2, GONE]).loads
+    ada, ben = loads.samples[-1].loads
+    frame = replace(loads, final={"Ada": ada, "Ben": replace(ben, at_least=True)}, origin=0.0).to_dataframe()
+    assert frame.groupby("worker").at_least.last().to_dict() == {"Ada": False, "Ben": True}
