@@ -372,7 +372,8 @@ class Experiment:
             if queue in self.queues and queue not in task_queues:
                 self.queues.remove(queue)
         self._record_dead_ends()
-        self.missing.record(self.depths.leftovers, self.producers)
+        with ignoring(BrokerError):  # the depths then record a gap
+            self.missing.record(self.depths.leftovers, self.producers)
         self.depths.record()
         self.missing.counters.end(self.sampler)
 

@@ -13,6 +13,8 @@ import threading
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Sequence
 
+from labkit.tasks.task import is_made_by_lab
+
 ANY_QUEUE = ""  # stands for the queue of a message that may be in any
 GENERATED_PREFIX = "message#"
 # Bytes of a checksum, and of the whole fingerprint of a message without an id: every other fingerprint is longer.
@@ -100,7 +102,8 @@ class MessageIds:
                 self._used[message_id] = 1 if self._lab_task(message_id) is None else 0
                 return message_id
             # Its publish was not seen. If it was delivered before, or is a task of the lab's, it is the known one.
-            return message_id if redelivered or used == 0 else self._new(message_id)
+            is_known = redelivered or used == 0 or is_made_by_lab(message_id)
+            return message_id if is_known else self._new(message_id)
 
     def returned(self, queue: str, fingerprint: bytes, unconfirmed: Iterable[str]) -> str | None:
         """Return the task id of a message that no queue took, the oldest unconfirmed one; None if it was no task."""

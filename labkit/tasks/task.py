@@ -98,6 +98,11 @@ def fresh_id() -> str:
     return f"{prefix}-{next(numbers)}"
 
 
+def is_made_by_lab(task_id: str) -> bool:
+    """Return True for an ID like those of ``fresh_id``, which no two tasks share, even in different runs."""
+    return re.fullmatch(r"[0-9a-f]{6}-\d+", task_id) is not None
+
+
 def restart_numbering() -> None:
     """Number the next tasks from 1 again. Their IDs get a new prefix, so they stay unique."""
     global _numbering

@@ -30,7 +30,7 @@ class LoggedWorker:
     disconnects: int = 0  # at most
 
     def processed(self):
-        return self.log.read_text(encoding="utf-8").split()
+        return self.log.read_text(encoding="utf-8").splitlines()
 
     def process(self, task, fields):
         with self.log.open("a", encoding="utf-8") as file:
