@@ -57,7 +57,8 @@ def returns(facts: RunFacts) -> Iterator[str]:
         return
     trails = trails_behind(facts, returned)
     tasks = words_for(facts, trails)
-    successors = facts.once(_successors)
+    # Without the flag, the next delivery is another copy of a task that was published twice.
+    successors = {first: later for first, later in facts.once(_successors).items() if later.redelivered}
     redeliveries = [successors[delivery] for delivery in returned if delivery in successors]
     heirs = names(receivers(facts, redeliveries))
     redelivered = len(trails_behind(facts, redeliveries))
