@@ -137,7 +137,7 @@ def test_a_record_with_more_waiting_tasks_than_the_broker_has_does_not_add_up(la
         assert channel.basic_get(queue, auto_ack=True)[0]
     # The fault: the lab does not notice that the message is gone.
     monkeypatch.setattr(lab._experiment.missing, "settled", lambda missing: True)
-    monkeypatch.setattr(lab._experiment.missing, "record", lambda: None)
+    monkeypatch.setattr(lab._experiment.missing, "record", lambda *_: None)
     monkeypatch.setattr(final_depths, "REQUEUE_TIMEOUT", 0)
     counts = lab.finish().counts
     assert not counts.adds_up
