@@ -11,7 +11,7 @@ from typing import Any
 
 import pika
 import pika.exceptions
-from pika.adapters.utils.connection_workflow import AMQPConnectorException
+from pika.adapters.utils.connection_workflow import AMQPConnectionWorkflowFailed, AMQPConnectorException
 
 from labkit import errors
 from labkit.base.ca_file import why_refused
@@ -244,6 +244,8 @@ def _original(root: BaseException, parameters: pika.connection.Parameters | None
 def _innermost(error: BaseException) -> BaseException:
     """Return the original error: pika wraps connection errors up to three times."""
     while True:
+        if isinstance(error, AMQPConnectionWorkflowFailed) and error.exceptions:
+            error = error.exceptions[-1]
         arguments = getattr(error, "args", None) or ()
         wrapped = next((each for each in arguments if isinstance(each, BaseException)), None)
         wrapped = wrapped or getattr(error, "exception", None)

@@ -2,6 +2,7 @@
 
 import pika.exceptions
 import pytest
+from pika.adapters.utils.connection_workflow import AMQPConnectionWorkflowFailed
 from support.servers import free_port
 
 from labkit import brokers, management, tasks
@@ -44,6 +45,13 @@ def test_a_lost_connection_to_a_running_broker_is_quoted_without_credentials(bro
     assert "StreamLostError" in error.what
     assert "s3cret" not in str(error)
     assert "broker start" not in error.do
+
+
+def test_the_reason_for_a_workers_last_attempt_to_connect_is_quoted():
+    attempts = AMQPConnectionWorkflowFailed([ConnectionRefusedError(), OSError("No route to host")])
+    parameters = pika.ConnectionParameters("127.0.0.1", free_port())
+    error = explain(pika.exceptions.AMQPConnectionError(attempts), parameters)
+    assert "OSError: No route to host" in error.what
 
 
 def limit_connections(broker, owner, limit):
