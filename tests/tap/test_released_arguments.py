@@ -26,13 +26,16 @@ def test_dead_letters_says_which_queues_have_a_dead_letter_policy(broker, ledger
 def test_bindings_says_what_was_declared_before_the_tap(lab, ledger, source):
     exchange = lab.name("jobs")
     queue = lab.queue("work", arguments={"x-dead-letter-exchange": "amq.fanout"})
+    dead = lab.queue("dead")
     with lab.channel() as channel:
+        channel.queue_bind(dead, "amq.fanout")
         channel.exchange_declare(exchange, "direct")
         channel.queue_bind(queue, exchange, "mine")
     events = [
         amqp_events.QueueDeclared(queue, False, True, dead_letters_to=("amq.fanout", "")),
         amqp_events.ExchangeDeclared(exchange, "direct"),
         amqp_events.Bound(exchange, "mine", queue),
+        amqp_events.Bound("amq.fanout", "", dead),
     ]
     bindings = events.copy if source == "events" else bindings_of(lab.broker)
     tap = Tap(lab.parameters("tap"), ledger, bindings=bindings)
