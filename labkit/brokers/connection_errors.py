@@ -16,6 +16,7 @@ from pika.adapters.utils.connection_workflow import AMQPConnectionWorkflowFailed
 from labkit import errors
 from labkit.base.ca_file import why_refused
 from labkit.base.open_files import LIMIT_ADVICE
+from labkit.base.words import without_logins
 from labkit.brokers.greeting import first_bytes
 from labkit.errors import BrokerDownError, BrokerError, LabError
 
@@ -26,7 +27,6 @@ QUEUE_NAME = re.compile(r"queue '(.*)' in vhost '")
 HANDSHAKE_REPLY = re.compile(r"""ConnectionClosedByBroker: \((\d+)\) (["'])(.*?)(?<!\\)\2""")
 CONNECTION_LIMIT = re.compile(r"connection limit \(\d+\) is reached")
 NO_VHOST = re.compile(r"vhost .* not found$|refused for user '.*'$")
-URL_LOGIN = re.compile(r"(?<=://)[^/\s]*@")
 CONNECTION_FAILURES = (pika.exceptions.AMQPConnectionError, AMQPConnectorException, OSError, UnicodeError)
 CLOSED_BY_CLIENT = (pika.exceptions.ChannelClosedByClient, pika.exceptions.ConnectionClosedByClient)
 CHECK_LOG = "If this keeps happening, look for the reason in the broker's log."
@@ -233,7 +233,7 @@ def _not_listening(root: BaseException, parameters: pika.connection.Parameters) 
 def _original(root: BaseException, parameters: pika.connection.Parameters | None) -> str:
     """Return an error's name and text, without any credentials."""
     name = type(root).__name__
-    text = URL_LOGIN.sub("", str(root)).removeprefix(f"{name}: ")
+    text = without_logins(str(root)).removeprefix(f"{name}: ")
     password = getattr(getattr(parameters, "credentials", None), "password", None)
     if password and isinstance(password, str):
         # pika quotes other errors by their repr, which for an encoding error includes the whole string.

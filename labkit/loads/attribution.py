@@ -82,6 +82,10 @@ class Attribution:
         for name in sorted(self._reported, key=natural):
             load = self._reported[name]
             final[name] = replace(load, at_least=not self._is_exact(load, queues))
+        # A process without a tap may have died before the API listed it, and then has a share of the remainder.
+        unobserved = {setup.name for setup in self._ledger.routing.roster} - self._records.keys()
+        if not unobserved <= final.keys():
+            return final
         inexact = [load for load in final.values() if load.at_least]
         if queues is not None and len(inexact) == 1 and inexact[0].worker in self._interrupted:
             name = inexact[0].worker

@@ -7,9 +7,11 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import requests
+from requests.exceptions import InvalidSchema, InvalidURL, MissingSchema
 from urllib3.exceptions import NameResolutionError, NewConnectionError, ReadTimeoutError
 
 from labkit.base.ca_file import why_refused
+from labkit.base.words import without_logins
 from labkit.errors import AccessRefusedError, ManagementError
 from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient, Traffic
 
@@ -161,6 +163,7 @@ class ApiClient:
     def _unreachable(self, error: requests.RequestException, timeout: float) -> ManagementError:
         """Return the error for a request without an answer."""
         cause, kind = error.args[0] if error.args else error, ManagementError
+        original = f"{type(error).__name__}: {without_logins(str(error)).rstrip('.')}"
         if isinstance(error, requests.Timeout) or isinstance(cause, ReadTimeoutError):
             kind = NotSentError if isinstance(error, requests.ConnectTimeout) else ManagementError
             what = f"The management API at {self.url} didn't respond within {timeout:g} seconds."
@@ -182,13 +185,14 @@ class ApiClient:
             what = f"Nothing is listening at {self.url}. The broker is down, or its management plugin is disabled."
             do = "If the broker is running, enable the plugin: rabbitmq-plugins enable rabbitmq_management"
         elif isinstance(error, (requests.ConnectionError, requests.exceptions.ChunkedEncodingError)):
-            what = f"The connection to the management API at {self.url} was interrupted."
+            what = f"The connection to the management API at {self.url} was interrupted ({original})."
             do = "Check that this is the management API's address (usually port 15672, not 5672), and try again."
+        elif isinstance(error, (InvalidURL, InvalidSchema, MissingSchema)):
+            what = f"{self.url} is not a valid URL for the management API ({original})."
+            do = "Check LABKIT_MANAGEMENT_URL."
         else:
-            what, do = (
-                f"{self.url} is not a valid URL for the management API: {error}.",
-                "Check LABKIT_MANAGEMENT_URL.",
-            )
+            what = f"A request to the management API at {self.url} failed with {original}."
+            do = ""
         return kind(what, do=do, url=self.url)
 
     def not_rabbitmq(self) -> ManagementError:

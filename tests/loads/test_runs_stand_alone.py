@@ -9,7 +9,7 @@ from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
 from labkit.lab import lab_session
-from labkit.ledger import Kind, Ledger
+from labkit.ledger import Kind, Ledger, WorkerSetup
 from labkit.loads import Load, Loads, carryover
 from labkit.loads.attribution import Attribution
 from labkit.management import Management
@@ -174,6 +174,16 @@ def test_a_dead_workers_total_is_exact_only_if_the_counts_prove_it(dead, queues,
     queues = attribution.queue_totals(queues)
     assert (queues and queues.delivered) == queue_total
     assert totals(attribution.worker_totals(queues))["Ada"] == ada
+
+
+def test_a_dead_process_is_not_credited_with_the_share_of_one_that_the_api_never_listed():
+    ledger = Ledger()
+    for name in ("Ada", "Ben"):
+        ledger.routing.roster.enroll(WorkerSetup(name, kind="process"), 0.0)
+    reported = {"Ada": Load("Ada", 3, 3, stale=True)}
+    attribution = Attribution(reported, ledger, settled=True, carryover=0, already_connected=())
+    ada = attribution.worker_totals(Load("", 8, 8))["Ada"]
+    assert (ada.delivered, ada.at_least) == (3, True)
 
 
 def test_lower_bounds_are_saved_and_are_inferred_for_older_files():
