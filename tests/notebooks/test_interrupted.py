@@ -10,6 +10,7 @@ from support.changed_lessons import text_of
 from support.kernels import client_of, interrupt, kernel_of, problems, run, run_silently
 from support.lesson_checks import check_outputs, skip_unless_possible
 from support.lessons import LESSONS, number_of
+from support.prediction_options import BETWEEN_OPTIONS
 
 from labkit.base.machine_load import TOO_BUSY
 from labkit.base.notebook import STOPPED
@@ -21,6 +22,8 @@ from labkit.lesson.predictions import OUTCOME_KEY
 pytestmark = [pytest.mark.night, pytest.mark.realtime]
 
 NUMBERS = ("01", "02", "03", "03b", "04", "05")
+# These outcomes depend on the computer's speed even in a plain run, so only their self-checks are compared.
+MEASURED = {"speeds-outcome", *(cell_id for number, cell_id in BETWEEN_OPTIONS if number in NUMBERS)}
 MIN_SECONDS = 0.5  # a shorter cell has to wait for the stop button
 WAIT_FOR_STOP = """_stop_at = 0
 while True:
@@ -74,7 +77,7 @@ def result_of(client, cell, folder):
     run_silently(client, SAVE_COUNTS.format(names=sorted(names_in(cell.source).assigns)))
     cards = [output.get("metadata", {}).get(OUTCOME_KEY) for output in cell.outputs]
     return {
-        "outcomes": [card["shown"] for card in cards if card],
+        "outcomes": [card["shown"] for card in cards if card and cell.id not in MEASURED],
         "checks": [checks_in(output) for output in cell.outputs if checks_in(output)],
         "counts": json.loads((folder / "counts.json").read_text("ascii")),
     }
