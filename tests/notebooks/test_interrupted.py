@@ -24,6 +24,7 @@ pytestmark = [pytest.mark.night, pytest.mark.realtime]
 NUMBERS = ("01", "02", "03", "03b", "04", "05")
 # These outcomes depend on the computer's speed even in a plain run, so only their self-checks are compared.
 MEASURED = {"speeds-outcome", *(cell_id for number, cell_id in BETWEEN_OPTIONS if number in NUMBERS)}
+RESTART_WHILE_BUSY = "again-run"  # its number of duplicates depends on how quickly the broker stops
 MIN_SECONDS = 0.5  # a shorter cell has to wait for the stop button
 WAIT_FOR_STOP = """_stop_at = 0
 while True:
@@ -76,10 +77,13 @@ def result_of(client, cell, folder):
         return None
     run_silently(client, SAVE_COUNTS.format(names=sorted(names_in(cell.source).assigns)))
     cards = [output.get("metadata", {}).get(OUTCOME_KEY) for output in cell.outputs]
+    counts = json.loads((folder / "counts.json").read_text("ascii"))
+    if cell.id == RESTART_WHILE_BUSY:
+        counts[0]["done_twice"] = counts[0]["done_twice"] > 0
     return {
         "outcomes": [card["shown"] for card in cards if card and cell.id not in MEASURED],
         "checks": [checks_in(output) for output in cell.outputs if checks_in(output)],
-        "counts": json.loads((folder / "counts.json").read_text("ascii")),
+        "counts": counts,
     }
 
 
