@@ -45,6 +45,7 @@ from labkit.errors import LabError, TaskError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.notices import NoticeKind
+from labkit.ledger.roster import free_names
 from labkit.ledger.worker_setup import Change, WorkerSetup, setup_of
 from labkit.tasks import TEXT
 from labkit.tasks.handlers import HANDLERS, Handler, parse
@@ -96,7 +97,7 @@ class Worker(threading.Thread):
         queue: The queue to consume from, or a list of queues. The worker has one consumer per queue, and the prefetch
             limit applies to each consumer separately. If RabbitMQ cancels one of them, the worker reconnects, and
             continues once all of its queues exist.
-        name: The worker's name.
+        name: The worker's name. It gets a number if another live worker in the ledger has it.
         ledger: Where to record what the worker does. By default, the worker gets a new ledger.
         listener: A ``Listener`` to notify, in the worker's thread, as tasks start, finish and fail.
         on_event: A function to call instead of a listener, with the name of each event and its details.
@@ -227,7 +228,15 @@ class Worker(threading.Thread):
     def start(self) -> None:
         """Record the worker's settings in its ledger, and start its thread."""
         if self.ident is None:
-            self.ledger.routing.roster.enroll(self._setup(), self.ledger.now())
+            roster = self.ledger.routing.roster
+            # A lab has already chosen a free name, but a worker can also be created directly.
+            namesake = roster.present(self.name)
+            if namesake is not None and namesake.kind == "thread":
+                taken = [setup.name for setup in roster if roster.present(setup.name)]
+                (self.name,) = free_names([self.name], taken)
+                self._session.worker = self.name
+                self._late_results = LateResults(self.ledger, self.name)
+            roster.enroll(self._setup(), self.ledger.now())
         super().start()
 
     def run(self) -> None:
@@ -237,6 +246,7 @@ class Worker(threading.Thread):
         except Exception as error:
             self.error = unexpected_failure(self.name, error)
             if not self._runner.crashed:
+                self.ledger.routing.roster.vacate(self.name)
                 self._runner.crash(interrupt_handlers=True, note=checks.error_text(error))
         finally:
             self._forget_deliveries()

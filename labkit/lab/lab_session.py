@@ -198,6 +198,8 @@ class LabSession:
         """Declare an empty queue; one of this name that the lab has declared is deleted first."""
         with self.reuse_connections():
             self.delete(valid_queue_name(queue))
+            # The queue is the lab's even if an interrupt comes before the broker's reply.
+            self.declared[queue] = time.monotonic()
             with self.channel() as channel:
                 channel.queue_declare(queue, durable=durable, arguments=dict(arguments))
         self.declared[queue] = time.monotonic()

@@ -117,7 +117,8 @@ class Counts:
         waiting: Tasks that are waiting in a queue.
         in_flight: Tasks that a worker is holding.
         done: Tasks that were finished, or acknowledged by a program whose work the lab can't see.
-        dead_lettered: Tasks that were dead-lettered.
+        dead_lettered: Tasks that were dead-lettered. If the dead-letter queue or exchange doesn't exist, they count as
+            lost instead.
         unroutable: Tasks that the broker returned because no queue matched.
         lost: Tasks that were never finished, and that neither the broker nor any worker has.
         handed_over: Tasks that went to a client whose work the lab can't see, typically with automatic

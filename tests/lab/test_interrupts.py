@@ -3,6 +3,7 @@
 import nbformat
 import pytest
 from nbclient import NotebookClient
+from pika.adapters.blocking_connection import BlockingChannel
 from support.kernels import interrupt, kernel_of, run
 from support.terminal import BROKER, ROOT
 
@@ -139,3 +140,17 @@ def test_after_an_interrupt_the_next_experiment_starts_clean(doing, kernel, brok
     )
     assert cell.outputs[-1].traceback == [STOPPED]
     run(kernel, nbformat.v4.new_code_cell(NEXT))
+
+
+def test_a_queue_whose_declaration_was_interrupted_can_be_declared_again(lab, monkeypatch):
+    declare = BlockingChannel.queue_declare
+
+    def interrupted(channel, queue, **settings):
+        declare(channel, queue, **settings)
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr(BlockingChannel, "queue_declare", interrupted)
+        lab.queue("halfway")
+    assert lab.depth("halfway") == (0, 0)
+    assert lab.queue("halfway") == "halfway"

@@ -14,6 +14,7 @@ from support.waiting import FOREVER, until
 from labkit import Run, Strategy, tasks
 from labkit.charts.chart_input import chart_inputs
 from labkit.charts.loads_findings import acks_early
+from labkit.clients import Worker
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import simulate
 from labkit.errors import UsageError
@@ -59,6 +60,16 @@ def test_live_workers_with_one_name_are_told_apart(lab, tmp_path):
         (3, "program", None),
         (4, "process", 2),
     ]
+
+
+def test_a_worker_that_is_created_directly_is_told_apart_too(lab):
+    queue = lab.queue("direct")
+    lab.workers(1, queue, names=["Ada"], loads=False)
+    twin = Worker(lab.parameters("twin"), queue, name="Ada", ledger=lab.ledger)
+    lab.active.append(twin)
+    twin.start()
+    until(twin.subscribed.is_set, "the twin to subscribe")
+    assert lab.run(tasks.equal(4, 1), queue).facts.tasks_per_worker == {"Ada": 2, "Ada (2)": 2}
 
 
 def test_a_client_of_the_tap_cannot_take_a_threads_name(lab):
