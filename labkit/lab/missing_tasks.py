@@ -145,6 +145,7 @@ class MissingTasks:
         lost = ledger.lost() + ledger.task_ids(Outcome.UNROUTABLE) if earlier or len(producers) > 1 else []
         if not (waiting or lost) or not self._queues:
             return
+        self._count_expiring_queues()
         queues = [queue for queue in self._queues if not self._only_collects_dead_letters(queue)]
         census = QueueCensus(self._session, ledger, queues, earlier, producers)
         # The broker needs a moment to requeue what the workers had.
@@ -166,6 +167,16 @@ class MissingTasks:
         outcome = self.fate(len(missing), clues)
         for task_id in missing:
             ledger.record(outcome, task_id, note=headcount.notes.get(task_id))
+
+    def _count_expiring_queues(self) -> None:
+        """Count for the task queues that look like delay queues, although nobody takes their expired messages."""
+        for queue in self.client_queues - self.counters.baselines.keys():
+            with ignoring(ManagementError):
+                targets = self.counters.dead_letter_queues([queue])
+                if targets.isdisjoint(self.client_queues) and not any(
+                    map(self._ledger.routing.uses, targets)
+                ):
+                    self.begin(queue, fresh=True)
 
     def _without_strays(self, waiting: list[str]) -> list[str]:
         """Ask the broker about the queue of each task, and return the tasks that this doesn't account for.

@@ -95,3 +95,10 @@ def test_a_task_is_not_lost_while_a_copy_of_it_is_waiting(lab):
     until(lambda: lab.ledger.counts().lost, "the first copy to be lost")
     counts = lab.finish().counts
     assert (counts.lost, counts.waiting, counts.adds_up) == (0, 1, True)
+
+
+def test_tasks_that_expire_into_a_dead_letter_queue_are_not_waiting(lab):
+    expired = lab.queue("expired")
+    arguments = {"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": expired}
+    counts = lab.run(tasks.equal(3, 1), lab.queue("expiring", arguments=arguments)).counts
+    assert (counts.dead_lettered, lab.depth(expired)[0], counts.adds_up) == (3, 3, True)
