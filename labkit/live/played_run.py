@@ -104,6 +104,6 @@ def _read_settings(run: Run) -> None:
             names = [str(queues[0])]
         seen.queues.update(dict.fromkeys(names, DeclaredQueue()))
     # The ledger of an early release has no subscriptions.
-    for setup in run.team:
+    for setup in run.facts.conditions.team:
         if setup.subscription is not None:
             routing.subscriptions.setdefault(setup.name, setup.subscription)
