@@ -15,6 +15,7 @@ from pika.adapters.utils.connection_workflow import AMQPConnectionWorkflowFailed
 
 from labkit import errors
 from labkit.base.ca_file import why_refused
+from labkit.base.checks import LONGEST_NAME
 from labkit.base.open_files import LIMIT_ADVICE
 from labkit.base.words import without_logins
 from labkit.brokers.greeting import first_bytes
@@ -101,9 +102,18 @@ def _refused_connection(
             ),
             **facts | {"reply_code": 403},
         )
-    if code == 530 or isinstance(root, pika.exceptions.ProbableAccessDeniedError):
+    if (
+        code == 530
+        or isinstance(root, pika.exceptions.ProbableAccessDeniedError)
+        or _vhost_is_too_long(parameters)
+    ):
         return _refused_after_login(root, parameters)
     return None
+
+
+def _vhost_is_too_long(parameters: pika.connection.Parameters | None) -> bool:
+    """Return True if AMQP can't encode the name of the virtual host, which pika reports as a lost connection."""
+    return parameters is not None and len(parameters.virtual_host.encode(errors="replace")) > LONGEST_NAME
 
 
 def _refused_after_login(
@@ -115,8 +125,7 @@ def _refused_after_login(
         code = int(reply[1])
         text = reply[3]
     where = _address(parameters)
-    # The name of the virtual host may also be too long for AMQP.
-    if NO_VHOST.search(text) or "ShortStringTooLong" in text:
+    if NO_VHOST.search(text) or _vhost_is_too_long(parameters):
         vhost = getattr(parameters, "virtual_host", "")
         return errors.VirtualHostError(
             f"The broker at {where} has no virtual host {vhost!r}, or this user doesn't have access to it.",

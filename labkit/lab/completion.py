@@ -20,7 +20,6 @@ from labkit.lab.fault_schedule import faults_that_hit
 from labkit.lab.lab_session import LabSession
 from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
 from labkit.lab.stalls import Stall, describe_holders, describe_loop
-from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
 from labkit.loads import Loads
 from labkit.programs.suspicions import show_warning
@@ -233,13 +232,14 @@ def _has_extra_messages(experiment: Experiment) -> bool:
     Those are left from an earlier experiment, or are the copies of a task that was published more than once.
     """
     ledger = experiment.ledger
-    kinds = ledger.columns()[1].tobytes()
-    leftovers = sum(experiment.depths.leftovers.values())
-    messages = leftovers + kinds.count(Kind.PUBLISHED)
-    if not leftovers and messages <= ledger.counts().published:
+    extra = sum(experiment.depths.leftovers.values())
+    if len(experiment.producers) > 1:
+        task_ids = [task.id for producer in experiment.producers for task in producer.workload]
+        extra += len(task_ids) - len(set(task_ids))
+    if not extra:
         return False
     removed = sum(record.acknowledged + record.automatic for record in ledger.worker_records().values())
-    return removed < messages
+    return removed < ledger.counts().published + extra
 
 
 def _consumer_expected(session: LabSession, experiment: Experiment) -> bool:

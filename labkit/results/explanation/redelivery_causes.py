@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from labkit.ledger import Kind, Outcome
-from labkit.ledger.events import RELEASED
+from labkit.ledger.events import QUEUE_GONE, RELEASED
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.worker_record import Delivery
@@ -36,10 +36,13 @@ def _explained_elsewhere(facts: RunFacts) -> set[Delivery]:
     for cause, trails in facts.once(removals_of).items():
         for trail in trails:
             explained.update(trail.deliveries if cause is Removal.DELIVERY_LIMIT else trail.deliveries[-1:])
-    # A task that was finished counts as done even if its message was then lost, instead of being requeued.
+    # A finished task counts as done even if its message went down with its queue, instead of being requeued.
+    last_outage = max((down for down, _ in facts.ledger.downtimes()), default=0.0)
     for trail in facts.once(trails_of):
-        if trail.exit is Kind.LOST and trail.deliveries and trail.deliveries[-1].delivered < trail.exit_time:
-            explained.add(trail.deliveries[-1])
+        if trail.exit is Kind.LOST and trail.deliveries:
+            last = trail.deliveries[-1]
+            if trail.exit_note == QUEUE_GONE or last.delivered < last_outage:
+                explained.add(last)
     return explained
 
 
