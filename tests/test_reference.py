@@ -10,7 +10,6 @@ from support.terminal import ROOT
 from labkit import Strategy, tasks
 from labkit.charts.timeline_styles import STYLES
 from labkit.compare import turns
-from labkit.compare.model import refusals
 from labkit.results import measures
 
 FOLDER = ROOT / "docs" / "reference"
@@ -62,14 +61,6 @@ def test_every_option_of_a_workload_is_explained():
         option for recipe in tasks.WORKLOADS.values() for option in (*recipe.example, *recipe.optional)
     }
     assert options - explained == set()
-
-
-def test_the_models_table_has_everything_that_it_accepts():
-    table = rows(section("settings.md", "What the model can simulate"))
-    assert [[set(names(cell)) for cell in row[1:]] for row in table] == [
-        [refusals.MODELED_ARGUMENTS, refusals.MODELED_SETTINGS],
-        [refusals.HARMLESS_ARGUMENTS, refusals.HARMLESS_SETTINGS],
-    ]
 
 
 def test_the_limits_of_a_race():

@@ -14,7 +14,8 @@ from labkit import Strategy
 from labkit.alerts import RULES
 from labkit.clients.connection_classes import _REPLACEMENTS
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare import STRATEGIES, catalog
+from labkit.compare import STRATEGIES, catalog, support_table
+from labkit.compare.support import combinations
 from labkit.ledger.events import Counts
 from labkit.results.strategy_result import Result
 from labkit.tasks.reading.attributes import PRIORITY_WORDS
@@ -67,6 +68,32 @@ def special_settings() -> Rows:
             own = [setting for setting in fields(strategy) if setting not in fields(Strategy)]
             rows += [[f"`{name}`", *setting_row(setting)] for setting in own]
     return rows
+
+
+def support() -> Rows:
+    """Return what each way of running does with the settings, with those that are treated alike in one row."""
+    groups: dict[tuple[str, ...], list[str]] = {}
+    for name, row in (support_table.SETTINGS | support_table.QUEUE_ARGUMENTS).items():
+        treatments = (row.processes, row.command, row.model, row.speed_up, row.code)
+        label = row.noun if name == support_table.SEVERAL_QUEUES else f"`{name}`"
+        if row.queue_type:
+            label += f" ({row.queue_type} only)"
+        if row.since:
+            label += f" (from {'.'.join(map(str, row.since))})"
+        groups.setdefault(tuple(treatment.value for treatment in treatments), []).append(label)
+    header = ["Setting", "Processes", "Your command", "Model", "Speed-up", "pika code"]
+    return [header, *([", ".join(names), *treatments] for treatments, names in groups.items())]
+
+
+def conflicts() -> Rows:
+    """Return the settings that don't work together."""
+    name = re.compile(r"\bx-[\w=-]+|\w+[_=][\w=-]+")
+    rows = [[combination.reason, "Refused"] for combination in combinations.IMPOSSIBLE]
+    rows += [[combination.reason, "Warning"] for combination in combinations.INEFFECTIVE]
+    rows += [
+        [f"uses {combination.reason}", "Refused by the model"] for combination in combinations.NOT_MODELED
+    ]
+    return [["The strategy…", "Result"], *([name.sub(r"`\g<0>`", reason), result] for reason, result in rows)]
 
 
 def workloads() -> Rows:
@@ -122,6 +149,8 @@ def alert_rules() -> Rows:
 TABLES: dict[str, Callable[[], Rows]] = {
     "strategy-settings": strategy_settings,
     "special-settings": special_settings,
+    "support": support,
+    "conflicts": conflicts,
     "workloads": workloads,
     "worker-settings": lambda: attribute_rows("Keyword", WorkerSettings),
     "counts": lambda: attribute_rows("Count", Counts),

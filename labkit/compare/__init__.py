@@ -7,6 +7,7 @@ across seeds and across the values of one setting.
 """
 
 # `planning` validates a comparison, `race` runs it with one `lane` per strategy, and `measurement` scores each run.
+# `support` says which settings take effect where.
 # `model` predicts a run, for the estimate in a plan and for `simulation`.
 # `worker_pool` starts a lane's workers. `fault_clock` decides when a fault happens, and `fault_targets` applies it.
 

@@ -16,7 +16,7 @@ from labkit.clients.worker_settings import setting
 from labkit.compare import pika_lines
 from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout, queue_per_worker
 from labkit.compare.priorities import QUORUM_HIGH_PRIORITY
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategy import Strategy, with_settings
 from labkit.compare.task_attributes import LONG, SHORT, quickest_class
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
@@ -113,7 +113,7 @@ class PriorityQueue(Strategy):
 
 
 @checks.known_settings()
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class ReservedWorkers(Strategy):
     """Short and long tasks have separate queues, and some workers take only the short ones.
 
@@ -161,7 +161,7 @@ class ReservedWorkers(Strategy):
                 f"reserves workers for the class {self.reserved_for!r}, but no task belongs to that class",
                 do=f"The classes are {some([repr(name) for name in classes])}.",
             )
-        fitted = replace(self, reserved_for=self.reserved_for or quickest_class(tasks))
+        fitted = with_settings(self, reserved_for=self.reserved_for or quickest_class(tasks))
         return Strategy.layout(fitted, tasks, workers, broker)
 
     def _own_label_parts(self) -> list[str]:
@@ -212,7 +212,7 @@ class QueuePerCustomer(Strategy):
 
 
 @checks.known_settings()
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class QueuePerWorker(Strategy):
     """A hash of the task's key picks one worker's queue, so tasks with the same key stay in order.
 
@@ -244,7 +244,11 @@ class QueuePerWorker(Strategy):
 
     def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
         layout = super().layout(tasks, workers, broker)
-        if self.hashing == "producer" or layout.is_chosen_live:
+        if self._routes_itself() and self.hashing == "exchange":
+            raise self.impossible(
+                "chooses its queues itself, so hashing=exchange can't apply", do="Leave out hashing."
+            )
+        if self.hashing == "producer" or self._routes_itself():
             return layout
         if broker.has_hash_exchange is not False:
             return replace(layout, uses_hash_exchange=True)
@@ -253,17 +257,21 @@ class QueuePerWorker(Strategy):
                 "needs the consistent-hash exchange, which isn't available here",
                 do="Use hashing=producer, or run: rabbitmq-plugins enable rabbitmq_consistent_hash_exchange",
             )
-        note = "The consistent-hash exchange isn't available here, so the producer hashed the keys."
+        note = "The consistent-hash exchange isn't available here, so the producer hashes the keys."
         return replace(layout, notes=(note,))
 
+    def _routes_itself(self) -> bool:
+        """Return True for a subclass that replaces the hash."""
+        return self._overrides("choose_queue") or type(self).queue_for is not QueuePerWorker.queue_for
+
     def for_model(self) -> tuple[Strategy, tuple[str, ...]]:
-        if self.hashing != "auto":
-            return self, ()
+        if self.hashing != "auto" or self._routes_itself():
+            return super().for_model()
         note = (
             f"For {quoted(self.label)}, the model hashes the keys in the producer. The consistent-hash exchange would"
             " group them differently."
         )
-        return replace(self, hashing="producer", name=self.label), (note,)
+        return with_settings(self, hashing="producer", name=self.label), (note,)
 
     def _own_label_parts(self) -> list[str]:
         return [] if self.hashing == "auto" else [f"hashed in the {self.hashing}"]
@@ -293,7 +301,7 @@ class QueuePerWorker(Strategy):
 
 
 @checks.known_settings()
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Polling(Strategy):
     """Workers fetch one task at a time with basic_get, and sleep for a while when the queue is empty.
 
@@ -367,7 +375,7 @@ class RandomQueue(Strategy):
 
 
 @checks.known_settings()
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class TwoChoices(Strategy):
     """Each worker has its own queue, and the producer picks the shorter of two random queues for every task.
 

@@ -9,13 +9,13 @@ from labkit.base import checks
 from labkit.compare.fault_clock import check_broker_fault
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.measurement import measure
-from labkit.compare.planning import ANNOUNCED_FROM, ComparisonPlan, plan_comparison
+from labkit.compare.planning import ANNOUNCED_FROM, ComparisonPlan, defaults_of, plan_comparison
 from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Focus, Scenario
-from labkit.compare.strategy import Strategy
-from labkit.compare.turns import check_room, connection_obstacle
-from labkit.compare.worker_pool import ONLY_THREADS_RACE, WorkerKind, WorkerPool, check_plan
+from labkit.compare.strategy import Strategy, checked_strategies
+from labkit.compare.turns import ONLY_THREADS_RACE, check_room, connection_obstacle
+from labkit.compare.worker_pool import WorkerKind, WorkerPool, check_kind, check_plan
 from labkit.errors import UsageError
 from labkit.faults import JOIN
 from labkit.lab import Lab
@@ -47,7 +47,7 @@ def compare(
     loads: bool = True,
     speed_up: float = 1.0,
     baseline: str | int | None = None,
-    worker_kind: WorkerKind = "threads",
+    worker_kind: WorkerKind | None = None,
     command: str = "",
     observers: Iterable[RaceObserver] = (),
     on_progress: Callable[[str], object] = print,
@@ -61,7 +61,8 @@ def compare(
         UsageError: A setting is invalid or misspelled, or a strategy can't be used here.
         WaitTimeoutError: A run didn't finish in time.
     """
-    pool = lab if isinstance(lab, WorkerPool) else WorkerPool(lab, worker_kind, command)
+    strategies = checked_strategies(defaults_of(scenario).strategies if strategies is None else strategies)
+    pool = lab if isinstance(lab, WorkerPool) else _pool(lab, worker_kind, command, strategies)
     if seconds_per_dot is None and (scenario is None or pool.kind == "command"):
         seconds_per_dot = pool.seconds_per_dot
     if timeout is not None:
@@ -85,7 +86,7 @@ def compare(
         broker=BrokerFeatures(pool.lab.version, pool.lab.has_hash_exchange),
         obstacle=_obstacle(pool),
     )
-    check_plan(plan, pool.kind)
+    warnings = check_plan(plan, pool.kind, pool.command)
     if pool.kind == "threads":
         check_room(max(len(entry.speeds) for entry in plan.entries), plan.latency)
     for fault in plan.faults:
@@ -93,6 +94,8 @@ def compare(
     if plan.races and in_turn is None:
         plan = _within_connection_limit(plan, pool.lab)
     all_observers = [*observers, *pool.lab.race_observers]
+    for warning in warnings:
+        on_progress(warning)
     if plan.shortage:
         on_progress(plan.shortage)
     if plan.is_too_long and pool.kind != "command":
@@ -101,6 +104,15 @@ def compare(
         on_progress(str(plan))
     rounds = [Race(pool, plan, all_observers, loads=loads, timeout=timeout).run() for _ in range(plan.repeat)]
     return Comparison(tuple(max(results, key=_rank) for results in zip(*rounds, strict=True)))
+
+
+def _pool(lab: Lab, kind: str | None, command: str, strategies: Sequence[Strategy]) -> WorkerPool:
+    if kind is None:
+        kind = "command" if command else "threads"
+    check_kind(kind, command, strategies)
+    if all(strategy.command for strategy in strategies):
+        return WorkerPool(lab, "command", strategies[0].command)
+    return WorkerPool(lab, kind, command)
 
 
 def _model_offer(plan: ComparisonPlan) -> str:

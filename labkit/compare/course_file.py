@@ -6,7 +6,7 @@ import re
 import sys
 import traceback
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -14,7 +14,7 @@ from typing import Any
 from labkit.base import checks
 from labkit.compare.planning import plan_comparison
 from labkit.compare.scenarios import SCENARIOS, Scenario
-from labkit.compare.strategy import STRATEGIES, Strategy
+from labkit.compare.strategy import STRATEGIES, Strategy, with_settings
 from labkit.errors import UsageError
 from labkit.setup.course_folder import current_course
 
@@ -123,7 +123,7 @@ def _as_instance(member: Strategy | type[Strategy]) -> Strategy:
     if isinstance(member, Strategy):
         return member
     strategy = member()
-    return replace(strategy, prefetch=strategy.prefetch or member.usual_prefetch)
+    return with_settings(strategy, prefetch=strategy.prefetch or member.usual_prefetch)
 
 
 def _added(registry: dict[str, Any], before: dict[str, Any]) -> dict[str, Any]:

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+import contextlib
+import copy
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import chain
+from itertools import chain, groupby
 from random import Random
 from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import brief, some
+from labkit.clients.retries import check_retries
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.layout import (
     MAX_QUEUE_NAME,
@@ -20,8 +23,11 @@ from labkit.compare.layout import (
     Layout,
     Role,
 )
+from labkit.compare.parameters import LIMITS_PREFETCH
 from labkit.compare.priorities import priority_notes
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategy import Strategy, built_in_class
+from labkit.compare.support.checking import check_combinations
+from labkit.compare.support.overrides import lost_settings
 from labkit.errors import LabError, UsageError
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
@@ -33,36 +39,103 @@ def checked_layout(
     speeds: Sequence[float],
     broker: BrokerFeatures,
     max_queues: int = MAX_QUEUES,
+    joins: int = 0,
 ) -> Layout:
     """Return the strategy's layout with its workers' settings and all its notes.
+
+    If workers are going to join, they are checked too, and are included in the layout's ``grown``.
 
     Raises:
         UsageError: The strategy is impossible. The error names it.
     """
-    try:
+    with _calling(strategy):
         layout = strategy.layout(tasks, len(speeds), broker)
-        own_settings = [strategy.settings_for(worker, speeds) for worker in range(len(speeds))]
-        for settings in own_settings:
-            checks.mapping(f"The result of {type(strategy).__name__}.settings_for()", settings)
-        shared = strategy.team_settings()
-        layout = replace(layout, worker_settings=tuple({**shared, **settings} for settings in own_settings))
+        layout = replace(layout, worker_settings=team_settings(strategy, speeds))
         _check_queues(strategy, layout, max_queues)
+    grown = layout
+    all_speeds = list(speeds)
+    for _ in range(joins):
+        all_speeds.append(1.0)
+        grown = with_new_worker(strategy, grown, tasks, all_speeds)
+    for role in grown.roles:
+        _check_queue_names(strategy, grown, role)
+    notes = [
+        *layout.notes,
+        *check_combinations(strategy, grown, broker),
+        *priority_notes(strategy, layout, broker),
+    ]
+    notes += [note for role in grown.roles for note in _unused_slots(strategy, role)]
+    return replace(
+        layout,
+        notes=tuple(dict.fromkeys(notes)),
+        caveats=tuple(lost_settings(strategy, grown, all_speeds)),
+        grown=grown if joins else None,
+    )
+
+
+def with_new_worker(
+    strategy: Strategy, layout: Layout, tasks: Sequence[Task], speeds: Sequence[float]
+) -> Layout:
+    """Return the layout with the last worker of ``speeds`` added, and with any queues that are added for it."""
+    worker = len(speeds) - 1
+    queues = dict(layout.queues)
+    with _calling(strategy):
+        for name in strategy.queue_names(tasks, len(speeds)) if layout.is_chosen_live else ():
+            if name not in queues:
+                queues[name] = strategy.queue_arguments(name)
+        subscription = tuple(name for name in strategy.subscription(worker, list(queues)) if name in queues)
+    # A user's strategy needs no settings for a new worker that it gives no queue.
+    settings = team_settings(strategy, speeds, first=worker) if subscription else (strategy.team_settings(),)
+    return replace(
+        layout,
+        queues=queues,
+        subscriptions=(*layout.subscriptions, subscription),
+        worker_settings=(*layout.worker_settings, *settings),
+    )
+
+
+def team_settings(strategy: Strategy, speeds: Sequence[float], first: int = 0) -> tuple[dict[str, Any], ...]:
+    """Return the settings that each worker ends up with, from the ``first`` one on. UsageError if any is invalid."""
+    shared = strategy.team_settings()
+    source = f"The result of {type(strategy).__name__}.settings_for()"
+    with _calling(strategy):
+        given = [
+            {**shared, **checks.mapping(source, strategy.settings_for(worker, speeds))}
+            for worker in range(first, len(speeds))
+        ]
+    team = []
+    for settings, alike in groupby(given):
+        try:
+            checked = WorkerSettings(**settings)
+        except UsageError as error:
+            reason = f"gives a worker settings that it can't use. {error.what.removesuffix('.')}"
+            raise strategy.impossible(reason, do=error.do) from error
+        in_force = {name: getattr(checked, name) for name in settings}
+        team += [in_force for _ in alike]
+    return tuple(team)
+
+
+def with_true_label(strategy: Strategy, team: Sequence[float]) -> Strategy:
+    """Return the strategy, without "no prefetch limit" in its label if ``settings_for`` gives a worker a limit."""
+    if strategy.prefetch is not None or type(strategy).settings_for is built_in_class(strategy).settings_for:
+        return strategy
+    for settings in team_settings(strategy, strategy.team(team)):
+        if any(own.get("prefetch") for own in (settings, *settings.get("queue_settings", {}).values())):
+            relabeled = copy.copy(strategy)
+            vars(relabeled)[LIMITS_PREFETCH] = True
+            return relabeled
+    return strategy
+
+
+@contextlib.contextmanager
+def _calling(strategy: Strategy) -> Iterator[None]:
+    """Name the strategy in any error from its methods, which may be the user's."""
+    try:
+        yield
     except LabError:
         raise
-    except Exception as error:  # the methods may be the user's
+    except Exception as error:
         raise _failure(strategy, error, f"the methods of {type(strategy).__name__}") from error
-    notes = list(priority_notes(strategy, layout, broker))
-    single_active = any(arguments.get("x-single-active-consumer") for arguments in layout.queues.values())
-    for role in layout.roles:
-        _check_worker(strategy, single_active, role.settings, broker)
-        for queue in role.settings.get("queue_settings") or ():
-            if queue not in layout.queues:
-                raise strategy.impossible(
-                    f"has queue_settings for the queue {brief(queue)}, which it doesn't declare",
-                    do=f"Its queues are {some([repr(name) for name in layout.queues])}.",
-                )
-        notes += _unused_slots(strategy, role)
-    return replace(layout, notes=(*layout.notes, *dict.fromkeys(notes)))
 
 
 def checked_chooser(
@@ -145,24 +218,15 @@ def _unused_slots(strategy: Strategy, role: Role) -> list[str]:
     ]
 
 
-def _check_worker(
-    strategy: Strategy, single_active: bool, settings: Mapping[str, Any], broker: BrokerFeatures
-) -> None:
-    has_priority = settings.get("priority") is not None
-    if settings.get("poll_interval") is not None:
-        if settings["prefetch"] is not None:
+def _check_queue_names(strategy: Strategy, layout: Layout, role: Role) -> None:
+    """Raise UsageError if these workers' settings refer to a queue that the strategy doesn't have."""
+    references = [("queue_settings", queue) for queue in role.settings.get("queue_settings", ())]
+    if (retries := role.settings.get("retries")) is not None:
+        check_retries(retries, f"A worker of {strategy.label!r}", role.queues)
+        references.append(("retries", retries.queue))
+    for setting, queue in references:
+        if queue not in layout.queues:
             raise strategy.impossible(
-                "sets a prefetch count, which doesn't apply to basic_get", do="Leave out prefetch."
+                f"has {setting} for the queue {brief(queue)}, which it doesn't declare",
+                do=f"Its queues are {some([repr(name) for name in layout.queues])}.",
             )
-        if has_priority or single_active:
-            feature = "consumer priorities" if has_priority else "a single active consumer"
-            raise strategy.impossible(
-                f"combines polling with {feature}, but a worker that polls isn't a consumer",
-                do="Use only one of the two.",
-            )
-    if single_active and has_priority and (strategy.queue_type == "classic" or broker.is_older_than(4, 0)):
-        raise strategy.impossible(
-            "sets consumer priorities, which this queue ignores when it chooses its single active consumer",
-            do="Leave out priorities, or use a quorum queue on RabbitMQ 4.0 or later.",
-        )
-    WorkerSettings(**settings)  # refuses unknown and invalid settings

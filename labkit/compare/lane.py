@@ -9,13 +9,15 @@ from itertools import groupby
 from typing import Any
 
 from labkit.base.machine_load import LoadWatch
+from labkit.base.words import without_logins
 from labkit.clients.producer import Route
 from labkit.compare import timers
 from labkit.compare.lane_faults import LaneInjector
-from labkit.compare.layout import DEFAULT_QUEUE, Layout
+from labkit.compare.lane_queues import LaneQueues
 from labkit.compare.load_routing import LoadRouter
+from labkit.compare.own_command import mismatches
 from labkit.compare.planning import ComparisonPlan, Entry
-from labkit.compare.worker_pool import WorkerPool
+from labkit.compare.worker_pool import WorkerPool, check_entry
 from labkit.lab.fault_schedule import Fault
 from labkit.ledger import Ledger
 from labkit.results.phrases import quoted
@@ -23,7 +25,6 @@ from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 from labkit.results.team import about_team
 
-COMMAND_QUEUE = "compare"  # a user's own worker program may rely on this name
 EXCHANGE = "by-key"
 CONFIRM_WINDOW = 1000  # messages; waiting for each confirm would spread out tasks that should arrive at once
 EXTRA_RUN_TIME = 60.0  # seconds that a run may take beyond three times its estimate
@@ -39,7 +40,8 @@ class Lane:
         result: The result, or None until the lane has finished.
     """
 
-    # Both are set when the lane is opened.
+    # These are set when the lane is opened.
+    _queues: LaneQueues
     _pool: WorkerPool
     _injector: LaneInjector
 
@@ -59,10 +61,12 @@ class Lane:
         self._timeout = EXTRA_RUN_TIME + 3 * entry.seconds if timeout is None else timeout
         self._names = list(entry.names)
         self._speeds = list(entry.speeds)
-        self._queues: dict[str, str] = {}  # full names, by short name
+        self._planned: dict[str, dict[str, Any]] = {}  # the settings of each worker that has started, by name
+        self._pace = plan.pace
         self._publishing: dict[str, Any] = {}  # the producer's settings
         self._router: LoadRouter | None = None
-        self._notes = [*plan.notes, *entry.layout.notes]
+        self._notes = list(plan.notes)
+        self._caveats: list[str] = []
         self._load = LoadWatch()
 
     # --- the run -----------------------------------------------------------------------------
@@ -70,9 +74,15 @@ class Lane:
     @contextlib.contextmanager
     def _opened(self, pool: WorkerPool) -> Iterator[LaneInjector]:
         """Open a lab for this lane alone, and yield what injects faults into it."""
-        lab = pool.lab.lane(tapped=pool.kind != "threads")
+        warnings = check_entry(self._entry, self._plan, pool.kind, pool.command)
+        self._notes += warnings.notes
+        self._caveats += warnings.caveats
+        if self.strategy.command and pool.kind != "command":
+            self._pace = 0.0  # the plan's is that of the other lanes' workers
+        lab = pool.lab.lane(tapped=pool.kind != "threads" or bool(self.strategy.command))
         with contextlib.closing(lab):
-            self._pool = pool.in_lab(lab)
+            self._pool = pool.in_lab(lab, self.strategy.command)
+            self._queues = LaneQueues(lab, self.strategy.queue_type, self._pool.kind)
             self._injector = LaneInjector(lab, self._names, self._add_worker, self.has_work_left)
             self.faults = self._injector.faults
             self.lab = lab
@@ -83,7 +93,7 @@ class Lane:
 
     def prepare(self) -> None:
         """Declare the queues, and start the workers or, with ``publish_first``, publish the tasks."""
-        self._declare_queues(self._entry.layout)
+        self._queues.declare(self._entry.layout.queues)
         self._publishing = self._producer_settings()
         if self.strategy.publish_first:
             self._publish(timeout=self._timeout)
@@ -144,7 +154,7 @@ class Lane:
             "description": plan.description,
             "speed_up": plan.speed_up,
             "latency": plan.latency,
-            "seconds_per_dot": plan.pace,
+            "seconds_per_dot": self._pace,
             "speeds": dict(zip(self._names, self._speeds, strict=True)),
             **about_team(run.ledger.routing.roster, compared=True),
             "baseline": plan.baseline == self.number - 1,
@@ -152,6 +162,15 @@ class Lane:
             "in_turn": plan.ran_in_turn,
             "notes": self._notes,
         }
+        if self._pool.kind == "command":
+            run.about["command"] = without_logins(self._pool.command)
+            self._caveats[:0] = mismatches(
+                self.strategy, self._pool.command, self._planned, run.ledger.routing.roster
+            )
+            if not self._pace:
+                run.about["speeds"] = dict.fromkeys(self._names, 1.0)
+        if self._caveats:
+            run.about["caveats"] = self._caveats
         if plan.is_random:
             run.about["random_workload"] = True
         if self._router is not None:
@@ -160,45 +179,34 @@ class Lane:
             run.about["focus"] = plan.focus
         self.result = Result.from_run(run)
 
-    def _declare_queues(self, layout: Layout) -> None:
-        queue_type = self.strategy.queue_type
-        for short, arguments in layout.queues.items():
-            if short == DEFAULT_QUEUE and self._pool.kind == "command":
-                name = self.lab.queue(
-                    COMMAND_QUEUE, type=queue_type, arguments=dict(arguments), prefixed=False
-                )
-            else:
-                name = self.lab.queue(short, type=queue_type, arguments=dict(arguments))
-            self._queues[short] = name
-
     def _producer_settings(self) -> dict[str, Any]:
         layout = self._entry.layout
         settings: dict[str, Any] = {"confirms": CONFIRM_WINDOW if self.strategy.confirms else False}
         if layout.is_chosen_live:
-            queues = list(self._queues.values())
+            queues = list(self._queues.names.values())
             self._router = LoadRouter(self._entry, queues, self.lab.ledger, self.lab.management)
             self.lab.at_end(self._router.stop)
             settings["routes"] = self._router.route
         elif layout.uses_hash_exchange:
             keys = {task.id: task.key or task.id for task in self._plan.tasks}
-            queues = list(self._queues.values())
+            queues = list(self._queues.names.values())
             exchange, queue_of = self.lab.hash_exchange(EXCHANGE, queues, dict.fromkeys(keys.values()))
             settings["exchange"] = exchange
             settings["routes"] = {
                 task_id: Route(queue_of[key], layout.destinations[task_id].priority, routing_key=key)
                 for task_id, key in keys.items()
             }
-        elif len(self._queues) > 1 or any(
+        elif len(self._queues.names) > 1 or any(
             priority is not None for _, priority in layout.destinations.values()
         ):
             settings["routes"] = {
-                task_id: Route(self._queues[queue], priority)
+                task_id: Route(self._queues.names[queue], priority)
                 for task_id, (queue, priority) in layout.destinations.items()
             }
         return settings
 
     def _publish(self, **settings: Any) -> None:
-        first_queue = next(iter(self._queues.values()))
+        first_queue = next(iter(self._queues.names.values()))
         self.lab.publish(first_queue, self._plan.tasks, **self._publishing, **settings)
 
     def _start_team(self) -> None:
@@ -220,27 +228,24 @@ class Lane:
     def _start_workers(
         self, workers: list[int], queues: tuple[str, ...], own_settings: dict[str, Any]
     ) -> None:
-        names = [self._queues[queue] for queue in queues]
+        names = [self._queues.names[queue] for queue in queues]
         settings = {
             "names": [self._names[worker] for worker in workers],
-            "speed": [self._speeds[worker] for worker in workers],
             "seconds_per_dot": self._plan.pace,
             "latency": self._plan.latency,
             "loads": self._loads,
-            **own_settings,
+            **self._queues.prepare_worker(queues, own_settings),
+            "speed": [own_settings.get("speed", self._speeds[worker]) for worker in workers],
         }
-        if per_queue := own_settings.get("queue_settings"):
-            # ``settings_for`` isn't told a worker's queues, so it may also name those of other workers.
-            settings["queue_settings"] = {
-                self._queues[queue]: per_queue[queue] for queue in queues if queue in per_queue
-            }
+        self._planned |= dict.fromkeys(settings["names"], own_settings)
         self._pool.workers(len(workers), names[0] if len(names) == 1 else names, **settings)
 
     def _add_worker(self, name: str) -> None:
         worker = len(self._names)
         if self._router is not None:
             self._declare_new_queues(worker + 1)
-        queues = self.strategy.subscription(worker, list(self._queues))
+        wanted = self.strategy.subscription(worker, list(self._queues.names))
+        queues = tuple(queue for queue in wanted if queue in self._queues.names)
         if not queues:
             self._notes.append(
                 f"With {quoted(self.strategy.label)}, the new worker had no queue to consume from."
@@ -251,11 +256,13 @@ class Lane:
         self._start_workers([worker], queues, self._worker_settings(worker))
         if self._router is not None:
             for queue in queues:
-                self._router.add_queue(self._queues[queue])
+                self._router.add_queue(self._queues.names[queue])
 
     def _declare_new_queues(self, workers: int) -> None:
         """Declare the queues that the strategy adds for a team of this size."""
         names = self.strategy.queue_names(self._plan.tasks, workers)
-        queues = {name: self.strategy.queue_arguments(name) for name in names if name not in self._queues}
+        queues = {
+            name: self.strategy.queue_arguments(name) for name in names if name not in self._queues.names
+        }
         layout = replace(self._entry.layout, queues=queues)
-        self._declare_queues(timers.scaled_layout(layout, self._plan.speed_up))
+        self._queues.declare(timers.scaled_layout(layout, self._plan.speed_up).queues)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
@@ -24,6 +25,15 @@ def queue_per_worker(workers: int) -> list[str]:
 def queue_type_of(arguments: Mapping[str, Any], default: str) -> str:
     """Return the type of a queue. Its own arguments take precedence over the strategy's ``default``."""
     return str(arguments.get("x-queue-type", default))
+
+
+def true_speed(settings: Mapping[str, Any], speed: float, pace: float) -> float:
+    """Return a worker's speed at the comparison's pace. Its settings may replace both the ``speed`` and the pace."""
+    speed = settings.get("speed", speed)
+    own_pace: float = settings.get("seconds_per_dot", pace)
+    if not pace or own_pace == pace:
+        return speed
+    return speed * pace / own_pace if own_pace else math.inf
 
 
 class BrokerFeatures(NamedTuple):
@@ -63,9 +73,13 @@ class Layout:
     destinations: Mapping[str, Destination]  # by task id
     subscriptions: tuple[tuple[str, ...], ...]  # the queues of each worker
     uses_hash_exchange: bool = False  # the broker, not ``destinations``, then chooses each task's queue
-    notes: tuple[str, ...] = ()  # sentences for the verdict
+    notes: tuple[str, ...] = ()  # sentences for the user, before the run and in the verdict
     worker_settings: tuple[Mapping[str, Any], ...] = ()  # of each worker; ``checked_layout`` adds them
     is_chosen_live: bool = False  # ``choose_queue`` picks the queues, so ``destinations`` has only priorities
+    caveats: tuple[
+        str, ...
+    ] = ()  # like ``notes``, but they cast doubt on the label, so the verdict starts with them
+    grown: Layout | None = None  # with the workers that are scheduled to join, if there are any
 
     @cached_property
     def distinct_destinations(self) -> list[Destination]:

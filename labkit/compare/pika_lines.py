@@ -7,8 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import Field, fields
 from typing import Any, ClassVar, Protocol
 
-# Showing these would take more than a few lines.
-OMITTED_SETTINGS = ("on_error", "own_thread", "reconnect", "publish_first", "confirms", "refresh")
+from labkit.base.words import without_logins
+from labkit.compare.support_table import SETTINGS, YES
+
 POOL_CALLBACK = "submit_to_pool"
 ROUTING_METHODS = ("queue_for", "choose_queue", "priority_for", "queue_arguments", "queues_for")
 
@@ -148,21 +149,22 @@ def program(strategy: ShownStrategy, producer: Sequence[str], worker: Sequence[s
     if strategy.concurrency > 1 and not shows_pool:
         omitted.insert(0, f"concurrency={strategy.concurrency}")
     if omitted:
-        lines += ["", f"# Not shown: {', '.join(omitted)}"]
+        lines += ["", "# Not shown: " + " ".join(without_logins(", ".join(omitted)).splitlines())]
     return "\n".join(lines) + "\n"
 
 
 def _omitted(strategy: ShownStrategy) -> list[str]:
     """Return the changed settings and the overridden methods that a strategy's code doesn't reflect."""
+    shown = {name for name, support in SETTINGS.items() if support.code is YES}
     omitted = [
         f"{field.name}={literal(getattr(strategy, field.name))}"
         for field in fields(strategy)
-        if field.name in OMITTED_SETTINGS and getattr(strategy, field.name) != field.default
+        if field.name not in shown and getattr(strategy, field.name) != field.default
     ]
     # The class that writes the code knows only its own methods, except that Strategy shows most of a subclass's.
     *subclasses, base = [owner for owner in type(strategy).__mro__ if "pika_code" in vars(owner)]
     author = subclasses[-1] if subclasses else base
-    methods = [*ROUTING_METHODS, "settings_for"] if subclasses else ["settings_for"]
+    methods = [*(ROUTING_METHODS if subclasses else ()), "settings_for", "queue_names", "layout"]
     for method in methods:
         if getattr(type(strategy), method) is not getattr(author, method):
             omitted.append(f"{method}()")

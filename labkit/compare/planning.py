@@ -13,13 +13,14 @@ from labkit.base.log import ignoring
 from labkit.base.words import duration, plural, some
 from labkit.compare import task_attributes, timers
 from labkit.compare.description import describe
-from labkit.compare.feasibility import checked_layout
+from labkit.compare.feasibility import checked_layout, team_settings, with_true_label
 from labkit.compare.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
 from labkit.compare.model import refusals
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.shortage import shortage
-from labkit.compare.strategy import Strategy, checked_strategies
-from labkit.compare.turns import file_obstacle, reason_for_turns
+from labkit.compare.strategy import Strategy, checked_strategies, with_settings
+from labkit.compare.support.checking import check_model
+from labkit.compare.turns import ONLY_THREADS_RACE, file_obstacle, reason_for_turns
 from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import JOIN, Fault, checked_schedule
@@ -62,7 +63,9 @@ class Entry:
 
     def worker_settings(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
         """Return the settings that this worker runs with. Workers are numbered from 0."""
-        settings = {**self.strategy.team_settings(), **self.strategy.settings_for(worker, speeds)}
+        if worker < len(self.speeds):
+            return dict(self.layout.worker_settings[worker])
+        settings = team_settings(self.strategy, speeds, first=worker)[0]
         return timers.scaled_settings(settings, self.speed_up)
 
 
@@ -109,15 +112,17 @@ class ComparisonPlan:
         """True if the runs would take ten minutes or more, so that simulating them is the better choice."""
         return self.seconds >= TOO_LONG_FROM
 
-    def check_model(self) -> None:
-        """Raise UsageError, which names the cause, if the model can't simulate this comparison."""
+    def check_model(self) -> list[str]:
+        """Return sentences about what the model ignores. UsageError, with the cause, if it can't simulate this."""
+        warnings = []
         refusals.check_size(len(self.tasks))
         refusals.check_workload(self.tasks, self.pace, self.faults)
         for entry in self.entries:
             # The variant for the model gets along without the exchange.
             is_replaced = entry.strategy.for_model()[0] != entry.strategy
             layout = replace(entry.layout, uses_hash_exchange=False) if is_replaced else entry.layout
-            refusals.check_strategy(entry.strategy, layout)
+            warnings += check_model(entry.strategy, layout)
+        return warnings
 
     @property
     def in_turn(self) -> str:
@@ -226,6 +231,7 @@ def plan_comparison(
     if pace and isinstance(workload, RecordedWorkload):
         pace = workload.seconds_per_dot(pace)
     team = checked_team(workers, speeds, base.speeds)
+    chosen = [with_true_label(strategy, team) for strategy in chosen]
     pattern = pattern_of(workload)
     is_fitted = False
     if pattern is not None and pattern.name == POISSON and pace:
@@ -248,17 +254,17 @@ def plan_comparison(
     own_workload = SimulatedWorkload(own_tasks, pace)
     # The broker's own delay doesn't speed up, so it grows in the workload's time.
     delay = latency + overhead / 2 * speed_up
-    entries = []
-    for strategy in chosen:
-        own_team = tuple(strategy.team(team))
-        max_queues = MAX_SIMULATED_QUEUES if simulated else MAX_QUEUES
-        layout = checked_layout(strategy, tasks, own_team, broker, max_queues)
-        prediction = replay(strategy, layout, own_team, own_workload, delay).faster(speed_up)
-        entries.append(Entry(strategy, layout, own_team, _names(names, strategy, len(own_team)), prediction))
-    teams = [(entry.strategy.label, entry.names) for entry in entries]
+    teams = [(strategy.label, _names(names, strategy, len(strategy.team(team)))) for strategy in chosen]
     scheduled = checked_schedule(base.faults if faults is None else faults, teams, speed_up)
     joins = sum(fault.what == JOIN for fault in scheduled)
-    all_timers = [_timers(entry, joins) for entry in entries]
+    entries = []
+    for strategy, (_, own_names) in zip(chosen, teams, strict=True):
+        own_team = tuple(strategy.team(team))
+        max_queues = MAX_SIMULATED_QUEUES if simulated else MAX_QUEUES
+        layout = checked_layout(strategy, tasks, own_team, broker, max_queues, joins)
+        prediction = replay(strategy, layout, own_team, own_workload, delay).faster(speed_up)
+        entries.append(Entry(strategy, layout, own_team, own_names, prediction))
+    all_timers = [timers.StrategyTimers(entry.strategy, entry.layout) for entry in entries]
     max_speed_up = timers.checked_limit(all_timers, speed_up, broker)
     if speed_up != 1:
         longest_task = max(task.cost for task in tasks) * pace
@@ -266,6 +272,8 @@ def plan_comparison(
             _sped_up(entry, speed_up, own_timers.notes(longest_task / min(entry.speeds), speed_up, broker))
             for entry, own_timers in zip(entries, all_timers, strict=True)
         ]
+    if any(strategy.command for strategy in chosen):
+        obstacle = ONLY_THREADS_RACE
     if not (obstacle or simulated):
         obstacle = file_obstacle([len(entry.speeds) for entry in entries], latency)
     reason = _reason_for_turns(in_turn, obstacle, tasks, entries, pace, speed_up)
@@ -305,18 +313,6 @@ def defaults_of(scenario: Scenario | str | None) -> Scenario:
     return Scenario("", "", "", "", list, strategies, focus="", speeds=(1.0,) * DEFAULT_WORKERS)
 
 
-def _timers(entry: Entry, joins: int) -> timers.StrategyTimers:
-    """Return the timers of an entry that isn't sped up yet, including those of the workers that join later."""
-    speeds = list(entry.speeds)
-    settings = [entry.worker_settings(worker, speeds) for worker in range(len(speeds))]
-    for _ in range(joins):
-        speeds.append(1.0)
-        # A user's strategy needs no settings for a new worker that it gives no queue.
-        with ignoring(Exception):
-            settings.append(entry.worker_settings(len(speeds) - 1, speeds))
-    return timers.StrategyTimers(entry.strategy, entry.layout, settings)
-
-
 def _sped_up(entry: Entry, speed_up: float, notes: tuple[str, ...]) -> Entry:
     layout = timers.scaled_layout(entry.layout, speed_up)
     return replace(entry, layout=replace(layout, notes=(*layout.notes, *notes)), speed_up=speed_up)
@@ -337,7 +333,7 @@ def _baseline(baseline: object, strategies: Sequence[Strategy]) -> int | None:
             # Two strategies can have the same label, and a strategy that was given a name has a different one.
             if described in strategies:
                 return strategies.index(described)
-            return [replace(strategy, name="").label for strategy in strategies].index(described.label)
+            return [with_settings(strategy, name="").label for strategy in strategies].index(described.label)
     choices = some([repr(label) for label in labels])
     raise checks.refused("baseline", baseline, f"Name one of the strategies in the comparison: {choices}.")
 

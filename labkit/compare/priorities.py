@@ -78,10 +78,6 @@ def _check_supported(strategy: Strategy, layout: Layout, broker: BrokerFeatures)
         for queue, arguments in layout.queues.items()
         if queue_type_of(arguments, strategy.queue_type) == "quorum"
     }
-    if any("x-max-priority" in layout.queues[queue] for queue in quorum_queues):
-        raise strategy.impossible(
-            "sets x-max-priority, which quorum queues don't accept", do="Use a classic queue."
-        )
     for queue, priority in layout.distinct_destinations:
         if priority is None:
             continue
@@ -141,11 +137,11 @@ def _notes(
         )
     for _, equal in sorted(by_level.items()):
         if len({priority or 0 for priority in equal}) > 1:
-            yield f"With {strategy.label!r}, {_named(equal)} were equal, because {_cause(levels, equal)}."
+            yield f"With {strategy.label!r}, {_named(equal)} are equal, because {_cause(levels, equal)}."
     overtaken = [priority for priority in priorities if priority is not None and priority < levels.default]
     if None in priorities and overtaken:
         yield (
-            f"With {strategy.label!r}, tasks without a priority ranked above {_named(overtaken)}, because"
+            f"With {strategy.label!r}, tasks without a priority rank above {_named(overtaken)}, because"
             f" {_default_rule(levels)}."
         )
 

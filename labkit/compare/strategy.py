@@ -5,16 +5,17 @@ from __future__ import annotations
 import difflib
 import functools
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import Field, asdict, dataclass, fields, replace
+from dataclasses import Field, asdict, dataclass, fields
 from itertools import takewhile
 from random import Random
 from typing import Any, ClassVar, get_args
 
 from labkit.base import checks
-from labkit.base.words import plural, prefetch_limit
+from labkit.base.words import plural, prefetch_limit, without_logins
 from labkit.clients.worker_settings import TeamSettings, boolean, setting
-from labkit.compare import pika_lines
+from labkit.compare import parameters, pika_lines, typed_settings
 from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Destination, Layout, queue_per_worker
+from labkit.compare.parameters import with_settings as with_settings
 from labkit.errors import UsageError
 from labkit.management.api_objects import QueueType as QueueType
 from labkit.tasks import Task
@@ -35,6 +36,24 @@ def _saved_name(strategy_class: type) -> str:
     if strategy_class.__module__.startswith("labkit."):
         return strategy_class.__name__
     return f"{strategy_class.__module__}.{strategy_class.__name__}"
+
+
+def built_in_class(strategy: Strategy) -> type[Strategy]:
+    """Return the strategy's class, or the lab's own class that it's derived from."""
+    return next(base for base in type(strategy).__mro__ if base.__module__.startswith("labkit."))
+
+
+def _command(what: str, value: Any) -> str:
+    if not isinstance(value, str):
+        raise checks.refused(what, value, 'Use a string, such as "python worker.py {prefetch} {queue}".')
+    return value.strip()
+
+
+def _label_part(name: str, value: object) -> str:
+    words = name.replace("_", " ")
+    if isinstance(value, bool):
+        return words if value else f"no {words}"
+    return f"{value} {words}"
 
 
 def _team(what: str, value: Any) -> tuple[float, ...]:
@@ -77,6 +96,8 @@ class Strategy(TeamSettings):
         loads: Where ``choose_queue`` gets its loads: ``"exact"`` is the producer's own count of unfinished tasks, and
             ``"api"`` is the management API's count of ready and unacknowledged messages.
         refresh: How many seconds the producer keeps using the same loads. By default, it always uses the latest.
+        command: The command that starts one of this strategy's workers, such as ``"python v2.py {prefetch} {queue}"``.
+            It takes precedence over the comparison's ``worker_kind`` and ``command``.
 
     Raises:
         UsageError: A setting is invalid or misspelled.
@@ -141,8 +162,22 @@ class Strategy(TeamSettings):
         example="1",
         kw_only=True,
     )
+    command: str = setting(
+        "",
+        "the command that starts one worker, instead of the comparison's workers",
+        check=_command,
+        example="python v2.py {prefetch}",
+        kw_only=True,
+    )
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Strategy) or type(other) is not type(self):
+            return NotImplemented
+        return not self._changed_settings(other) and parameters.have_same_parameters(self, other)
 
     def __init_subclass__(cls) -> None:
+        if "__init__" in vars(cls):
+            cls.__init__ = parameters.remembering_arguments(cls.__init__)  # type: ignore[method-assign]
         _CLASSES[_saved_name(cls)] = cls
         if "choose_queue" in vars(cls) and "controls" not in vars(cls) and "loads" not in cls.controls:
             cls.controls = ("loads", "refresh", *cls.controls)
@@ -288,6 +323,9 @@ class Strategy(TeamSettings):
             parts = [self.title or type(self).__name__, *self._own_label_parts()]
             if self.prefetch != self.usual_prefetch:
                 parts.append(prefetch_limit(self.prefetch))
+        sets_own_prefetch = self.command and "{prefetch}" not in self.command
+        if sets_own_prefetch or parameters.LIMITS_PREFETCH in vars(self):
+            parts = [part for part in parts if part != prefetch_limit(None)]
         return ", ".join([*parts, *self._common_label_parts()])
 
     def _own_label_parts(self) -> list[str]:
@@ -307,8 +345,7 @@ class Strategy(TeamSettings):
             elif field.name == "concurrency":
                 parts.append(plural(value, "slot"))
             else:
-                words = {True: "", False: "no "}.get(value, f"{value} ")
-                parts.append(f"{words}{field.name.replace('_', ' ')}")
+                parts.append(_label_part(field.name, value))
         if self.loads == "api":
             parts.append("API loads")
         if self.refresh:
@@ -325,6 +362,9 @@ class Strategy(TeamSettings):
             parts.append("speeds " + "/".join(f"{speed:g}" for speed in self.speeds))
         elif self.workers:
             parts.append(plural(self.workers, "worker"))
+        if self.command:
+            words = without_logins(self.command).split()
+            parts.append(" ".join(word for word in words if word not in ("{prefetch}", "{queue}")))
         return parts
 
     @property
@@ -345,6 +385,8 @@ class Strategy(TeamSettings):
         if type(self) is not Strategy:
             lines = (type(self).__doc__ or "").strip().splitlines()
             return " ".join(takewhile(bool, map(str.strip, lines)))  # the first paragraph
+        if self.command:
+            return "The workers run your own command, and share one queue."
         if self.prefetch is None or self.ack == "automatic":
             return (
                 "RabbitMQ delivers each task to the next worker in turn, no matter how busy that worker is."
@@ -403,7 +445,7 @@ class Strategy(TeamSettings):
             raise UsageError(f"There is no strategy named {name!r}.", do=do, field="strategies")
         strategy = STRATEGIES[name]
         checks.setting_names(f"The strategy {name!r}", settings, [field.name for field in fields(strategy)])
-        return replace(strategy, **settings)
+        return with_settings(strategy, **settings)
 
     @classmethod
     def parse(cls, text: str) -> Strategy:
@@ -414,7 +456,7 @@ class Strategy(TeamSettings):
         Raises:
             UsageError: The name or a setting is unknown, or a value is invalid.
         """
-        parts = [part.strip() for part in text.split(",")]
+        parts = _split_settings(text)
         strategy = cls()
         if parts[0] in ("", "default"):
             del parts[0]
@@ -422,25 +464,7 @@ class Strategy(TeamSettings):
             strategy = cls.named(parts.pop(0))
         elif cls is Strategy and any(part.partition("=")[0].strip() == "choices" for part in parts):
             strategy = cls.named("two-choices")
-        return replace(strategy, **dict(map(strategy._parse_setting, parts)))
-
-    def _parse_setting(self, text: str) -> tuple[str, Any]:
-        known = {field.name: field.metadata for field in fields(self) if "parse" in field.metadata}
-        name, _, value = (piece.strip() for piece in text.partition("="))
-        if "=" not in text and name not in known:
-            raise UsageError(
-                f"This strategy has no setting {name!r}.",
-                do=f"Write each setting as name=value, as in prefetch=1,ack=manual."
-                f" The settings are {', '.join(known)}.",
-            )
-        checks.setting_names("This strategy", [name], known)
-        if not value:
-            do = f"Add a value, as in {name}={known[name]['example']}."
-            raise UsageError(f"The setting {name!r} has no value.", do=do)
-        try:
-            return name, known[name]["parse"](value)
-        except (ValueError, KeyError):
-            return name, value  # the setting's own check refuses it
+        return with_settings(strategy, **typed_settings.parse(strategy, parts))
 
     def _changed_settings(self, base: Strategy | None = None) -> dict[str, Any]:
         """Return the settings that differ from those of ``base``, or else from their defaults."""
@@ -456,26 +480,44 @@ class Strategy(TeamSettings):
         function = type(self).__name__
         arguments = []
         changed = self._changed_settings()
+        creation = vars(self).get(parameters.CREATION)
         for name, registered in STRATEGIES.items():
-            if type(registered) is type(self) is not Strategy:
+            if type(registered) is type(self) is not Strategy and parameters.have_same_parameters(
+                self, registered
+            ):
                 function = "Strategy.named"
                 arguments = [pika_lines.literal(name)]
                 changed = self._changed_settings(registered)
                 break
+        else:
+            if creation is not None:
+                arguments = list(map(pika_lines.literal, creation.arguments))
+                values = {field.name: getattr(self, field.name) for field in fields(self)}
+                changed = creation.keywords | {
+                    name: value
+                    for name, value in values.items()
+                    if value != creation.attributes.get(name, value)
+                }
         arguments += [f"{name}={pika_lines.literal(value)}" for name, value in changed.items()]
         return f"{function}({', '.join(arguments)})"
 
     def settings(self) -> dict[str, Any]:
         """Return the strategy as plain data that can be saved as JSON and read back with ``from_settings``."""
+        settings = asdict(self)
+        if command := settings.pop("command"):
+            settings["command"] = without_logins(command)
         if type(self) is Strategy:
-            return asdict(self)
-        return {**asdict(self), "class": _saved_name(type(self)), "label": self.label}
+            return settings
+        if parameters.CREATION in vars(self):
+            settings[parameters.SAVED_CALL] = parameters.saved_call(self)
+        return {**settings, "class": _saved_name(type(self)), "label": self.label}
 
     @staticmethod
     def from_settings(settings: Mapping[str, Any]) -> Strategy:
         """Return the strategy that ``settings`` describes.
 
-        If its class isn't defined in this Python process, the strategy keeps its label but can't be run.
+        If its class isn't defined in this Python process, or its ``__init__`` got arguments that couldn't be saved, the
+        strategy keeps its label but can't be run.
 
         Raises:
             UsageError: A setting is invalid.
@@ -485,8 +527,8 @@ class Strategy(TeamSettings):
         label = values.pop("label", class_name)
         if class_name is None:
             return Strategy(**values)
-        if class_name in _CLASSES:
-            return _CLASSES[class_name](**values)
+        if class_name in _CLASSES and (restored := parameters.restored(_CLASSES[class_name], values)):
+            return restored
         common = {field.name: values[field.name] for field in fields(Strategy) if field.name in values}
         return UndefinedStrategy(**{**common, "name": label})
 
@@ -496,9 +538,21 @@ class UndefinedStrategy(Strategy):
 
     def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
         raise self.impossible(
-            "was saved from a class that isn't defined here",
-            do="Run the code that defines the class, and load the comparison again.",
+            "was saved from a class that isn't defined here, or without all its parameters",
+            do="Run the code that defines the class, and load the comparison again, or create the strategy anew.",
         )
+
+
+def _split_settings(text: str) -> list[str]:
+    names = {field.name for known in _CLASSES.values() for field in fields(known)}
+    return typed_settings.split(text, names)
+
+
+def with_typed_settings(strategy: Strategy, text: str) -> Strategy:
+    """Return the strategy with settings such as "prefetch=1,ack=automatic", and otherwise unchanged."""
+    if not text.strip():
+        return strategy
+    return with_settings(strategy, **typed_settings.parse(strategy, _split_settings(text)))
 
 
 def checked_strategies(strategies: Any) -> list[Strategy]:

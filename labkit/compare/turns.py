@@ -15,6 +15,7 @@ from labkit.management import Management
 from labkit.management.api_client import NotFoundError
 from labkit.tasks import Task
 
+ONLY_THREADS_RACE = "only the lab's own worker threads can race"
 COMPUTING_KINDS = ("sum", "multiply")  # all other tasks spend their time asleep
 MIN_TASK_SECONDS = 0.015  # on average; with less, handling the message is a noticeable part of a task
 MAX_WORKERS = 64  # of all strategies together

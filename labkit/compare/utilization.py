@@ -7,7 +7,9 @@ from dataclasses import replace
 from itertools import cycle, islice
 from random import Random
 
-from labkit.compare.strategy import Strategy
+from labkit.compare.feasibility import team_settings
+from labkit.compare.layout import true_speed
+from labkit.compare.strategy import Strategy, built_in_class
 from labkit.errors import UsageError
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
@@ -15,7 +17,14 @@ from labkit.tasks import Task
 
 def dots_per_second(strategy: Strategy, team: Sequence[float], pace: float) -> float:
     """Return how much work the strategy's workers get through if they are never idle."""
-    return sum(strategy.team(team)) * strategy.concurrency / pace
+    speeds = strategy.team(team)
+    if type(strategy).settings_for is built_in_class(strategy).settings_for:
+        return sum(speeds) * strategy.concurrency / pace
+    workers = zip(team_settings(strategy, speeds), speeds, strict=True)
+    return (
+        sum(true_speed(settings, speed, pace) * int(settings["concurrency"]) for settings, speed in workers)
+        / pace
+    )
 
 
 def capacity_note(strategies: Sequence[Strategy], team: Sequence[float]) -> list[str]:

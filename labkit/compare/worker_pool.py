@@ -3,14 +3,26 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Literal
+from collections.abc import Callable, Sequence
+from typing import Any, Literal, NamedTuple
 
-from labkit.base.words import split_words
+from labkit.base.words import duration
 from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
+from labkit.compare import own_command
 from labkit.compare.fault_targets import PROCESS_ACTIONS
-from labkit.compare.planning import ComparisonPlan
+from labkit.compare.planning import ComparisonPlan, Entry
+from labkit.compare.strategy import Strategy
+from labkit.compare.support.checking import (
+    USE_THREADS as USE_THREADS,
+)
+from labkit.compare.support.checking import (
+    check_support,
+    check_worker,
+    used_by,
+    used_setting,
+)
+from labkit.compare.turns import ONLY_THREADS_RACE as ONLY_THREADS_RACE
 from labkit.errors import UsageError
 from labkit.faults import FaultKind
 from labkit.lab import Lab
@@ -18,9 +30,6 @@ from labkit.results.run import Run
 
 WorkerKind = Literal["threads", "processes", "command"]
 WORKER_KINDS = {"threads": "threads", "processes": "processes", "command": "your own command"}
-QUEUE = "{queue}"  # placeholder in a command
-USE_THREADS = "Run the workers as threads instead."
-ONLY_THREADS_RACE = "only the lab's own worker threads can race"
 
 
 class WorkerPool:
@@ -46,13 +55,16 @@ class WorkerPool:
         self.kind = kind
         # The lab doesn't know how long a command takes for a task, so there is no ideal time to compare with.
         self.seconds_per_dot = 0.0 if kind == "command" else lab.seconds_per_dot
-        self._command = command
+        self.command = command
         self._on_ready = on_ready
 
-    def in_lab(self, lab: Lab) -> WorkerPool:
-        """Return a pool that starts the same kind of worker in another lab, such as a lane."""
+    def in_lab(self, lab: Lab, command: str = "") -> WorkerPool:
+        """Return a pool that starts the same kind of worker, or else this command, in another lab such as a lane."""
         pool = copy.copy(self)
         pool.lab = lab
+        if command:
+            pool.kind = "command"
+            pool.command = command
         return pool
 
     def queue(self, *arguments: Any, **settings: Any) -> str:
@@ -87,56 +99,29 @@ class WorkerPool:
         queues = [queue] if isinstance(queue, str) else list(queue)
         if self.kind == "threads":
             self.lab.workers(count, queue, names=names, speed=speeds, **settings)
-        elif feature := needs_threads(queues, settings):
-            raise UsageError(f"Only worker threads support {feature}.", do=USE_THREADS)
         elif self.kind == "processes":
+            check_worker(settings, len(queues), "processes")
             supported = ["loads", *(field.name for field in worker_options())]
             options = {name: settings[name] for name in supported if name in settings}
             for name, own_speed in zip(names, speeds, strict=True):
                 self.lab.processes(1, queues[0], names=[name], speed=own_speed, **options)
         else:
-            self.lab.program(command_words(self._command, queues[0]), count, names=names, consumers=queues[0])
+            check_worker(settings, len(queues), "command")
+            words = own_command.command_words(self.command, queues[0], settings.get("prefetch"))
+            self.lab.program(words, count, names=names, consumers=queues[0])
         self._on_ready()
 
 
-def needs_threads(queues: Sequence[str], settings: Mapping[str, Any]) -> str:
-    """Return the feature that a worker with these queues and settings can only have as a thread; "" if none."""
-    if len(queues) > 1:
-        return "consuming from several queues"
-    if settings.get("poll_interval") is not None:
-        return "polling with basic_get"
-    if settings.get("priority") is not None:
-        return "consumer priorities"
-    if settings.get("queue_settings"):
-        return "settings for each queue (queue_settings)"
-    if settings.get("latency"):
-        return "simulated latency"
-    return ""
-
-
-def command_words(command: str, queue: str) -> list[str]:
-    """Return the words of the command, with the queue's name."""
-    words = split_words(command)
-    return [word.replace(QUEUE, queue) for word in words] if QUEUE in command else [*words, queue]
-
-
-def check_kind(kind: str, command: str) -> None:
+def check_kind(kind: str, command: str, strategies: Sequence[Strategy] = ()) -> None:
     """Raise UsageError for an unknown kind of worker, or a command that can't be run."""
     if not isinstance(kind, str) or kind not in WORKER_KINDS:
         do = 'Use "threads", "processes" or "command".'
         raise UsageError(f"Workers can't run as {kind!r}.", do=do, field="command")
-    if kind != "command":
-        return
-    if not isinstance(command, str):
-        do = 'Use a string, such as "python worker.py".'
-        raise UsageError(f"The command can't be {command!r}.", do=do, field="command")
-    try:
-        words = split_words(command)
-    except ValueError as error:
-        raise UsageError("The command has an unclosed quotation mark.", field="command") from error
-    if not words:
-        do = "Enter the command that starts one worker, for example: python worker.py"
-        raise UsageError("You haven't entered a command yet.", do=do, field="command")
+    own_commands = [strategy.command for strategy in strategies]
+    for own in filter(None, own_commands):
+        own_command.check_command(own, field="strategies")
+    if kind == "command" and not (own_commands and all(own_commands)):
+        own_command.check_command(command)
 
 
 def fault_refusal(fault: FaultKind, worker_kind: str) -> UsageError | None:
@@ -157,19 +142,60 @@ def fault_refusal(fault: FaultKind, worker_kind: str) -> UsageError | None:
     return None
 
 
-def check_plan(plan: ComparisonPlan, worker_kind: str) -> None:
-    """Raise UsageError for the first strategy, fault or setting that this kind of worker doesn't support."""
+class Warnings(NamedTuple):
+    """What the user is told before a strategy runs.
+
+    Attributes:
+        caveats: The sentences that cast doubt on the label or the times. The verdict starts with them.
+        notes: The sentences that follow the verdict.
+        pending: The doubts that the tap will settle.
+    """
+
+    caveats: list[str]
+    notes: list[str]
+    pending: list[str]
+
+
+def check_plan(plan: ComparisonPlan, worker_kind: str, command: str = "") -> list[str]:
+    """Return a sentence about each setting that may not take effect with this kind of worker.
+
+    Raises:
+        UsageError: A strategy, a fault or a setting can't be used with this kind of worker.
+    """
+    sentences = []
+    if command and worker_kind != "command":
+        sentences.append(f"The comparison's command isn't used, because worker_kind is {worker_kind!r}.")
+    for entry in plan.entries:
+        warnings = check_entry(entry, plan, worker_kind, command)
+        sentences += [*warnings.caveats, *warnings.pending, *warnings.notes]
+    return list(dict.fromkeys(sentences))
+
+
+def check_entry(entry: Entry, plan: ComparisonPlan, worker_kind: str, command: str) -> Warnings:
+    """Do what ``check_plan`` does for one strategy."""
+    strategy = entry.strategy
+    layout = entry.layout
+    if strategy.command:
+        worker_kind = "command"
+        command = strategy.command
     for fault in plan.faults:
         if (error := fault_refusal(fault.kind, worker_kind)) is not None:
             raise error
-    if worker_kind == "threads":
-        return
-    if plan.latency:
-        raise UsageError("Only worker threads support simulated latency.", do=USE_THREADS, field="latency")
-    for entry in plan.entries:
-        for worker, queues in enumerate(entry.layout.subscriptions):
-            if feature := needs_threads(queues, entry.worker_settings(worker, entry.speeds)):
-                raise entry.strategy.impossible(
-                    f"relies on {feature}, which only worker threads support",
-                    do="Pick another strategy, or run the workers as threads.",
-                )
+    warnings = Warnings(list(layout.caveats), list(layout.notes), [])
+    used = list(used_by(strategy, layout))
+    used += [used_setting("speed", speed) for speed in set(entry.speeds) - {1}]
+    if worker_kind != "threads":
+        column: Literal["command", "processes"] = "command" if worker_kind == "command" else "processes"
+        check_worker({"latency": plan.latency}, 1, column, field="latency")
+        warnings.caveats.extend(check_support(strategy, used, column))
+    if worker_kind == "command":
+        used.append(used_setting("command", command))
+        warnings.pending.extend(own_command.unpassed_settings(strategy, command, layout.worker_settings))
+        warnings.notes.extend(own_command.input_warnings(command, plan.tasks))
+        if plan.pace:
+            warnings.notes.append(
+                f"The pace of {duration(plan.pace)} per dot isn't passed to your command, which sets its own."
+            )
+    if plan.speed_up != 1:
+        warnings.caveats.extend(check_support(strategy, used, "speed_up"))
+    return warnings

@@ -898,7 +898,7 @@ class Lab:
         loads: bool = True,
         speed_up: float = 1.0,
         baseline: str | int | None = None,
-        worker_kind: WorkerKind = "threads",
+        worker_kind: WorkerKind | None = None,
         command: str = "",
         observers: Iterable[RaceObserver] = (),
         on_progress: Callable[[str], object] = print,
@@ -932,12 +932,14 @@ class Lab:
             baseline: The name or the index of the strategy that the verdict compares the others with. The default is
                 the first strategy.
             worker_kind: ``"threads"``, ``"processes"`` or ``"command"``. Only threads can race; with the other kinds,
-                the strategies run one after another.
-            command: The command that starts one worker, if ``worker_kind`` is ``"command"``. It gets the broker's URL
-                in ``AMQP_URL``, and the queue's name in place of ``{queue}`` or as its last argument. The command
-                controls its own prefetch count, acknowledgements and speed.
+                the strategies run one after another. The default is threads, unless you pass a ``command``.
+            command: The command that starts one worker, such as ``"python worker.py {prefetch} {queue}"``. It runs
+                without a shell, and gets the broker's URL in ``AMQP_URL``. ``{prefetch}`` stands for each strategy's
+                prefetch count, or 0 for no limit. Without ``{queue}``, the queue's name is the last argument. A
+                strategy's own ``command`` takes precedence.
             observers: ``RaceObserver`` objects to notify as the race progresses.
-            on_progress: Called with a time estimate before a comparison that will take more than a minute.
+            on_progress: Called before the run with a warning about each setting that may not take effect, and with a
+                time estimate if the comparison will take more than a minute.
 
         Raises:
             UsageError: A setting is invalid or misspelled, or a strategy can't be used here. This is checked before

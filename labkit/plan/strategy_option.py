@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from labkit.compare.layout import BrokerFeatures, Layout
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategy import Strategy, with_settings
 from labkit.compare.timers import StrategyTimers
 from labkit.plan.strategy_trials import StrategyTrial
 from labkit.results.phrases import quoted
@@ -58,9 +58,8 @@ class StrategyOption:
         """Return the strategy under its own label, with the compared team divided by this factor."""
         speeds = list(self.result.facts.conditions.speeds.values())
         team = tuple(speeds[: max(1, round(len(speeds) / factor))])
-        return replace(self.strategy, name=self.strategy.label, workers=None, speeds=team)
+        return with_settings(self.strategy, name=self.strategy.label, workers=None, speeds=team)
 
     def max_speed_up(self, broker: BrokerFeatures) -> float:
         """Return the highest speed-up that the strategy's timers can follow in a race."""
-        settings = [role.settings for role in self.layout.roles]
-        return StrategyTimers(self.strategy, self.layout, settings).max_speed_up(broker)
+        return StrategyTimers(self.strategy, self.layout).max_speed_up(broker)

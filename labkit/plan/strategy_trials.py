@@ -13,6 +13,7 @@ from labkit.compare.layout import MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
 from labkit.compare.model import refusals
 from labkit.compare.model.replay import replay
 from labkit.compare.strategy import Strategy
+from labkit.compare.support.checking import check_model
 from labkit.errors import UsageError
 from labkit.plan.search import smallest
 from labkit.plan.target import Target
@@ -107,7 +108,7 @@ class StrategyTrials:
         except UsageError as error:
             self.errors[workers] = error
             return None
-        refusals.check_strategy(self.strategy, layout)
+        check_model(self.strategy, layout)
         self._queues_per_worker = max(1, *map(len, layout.subscriptions))
         replayed = replay(self.strategy, layout, speeds, self._workload)
         self.trials[workers] = self._measure(layout, replayed)

@@ -6,5 +6,5 @@
 ``routing``   lets a strategy choose each task's queue from the loads
 ``sleepers``  keeps track of the polling workers that have found their queues empty
 ``replay``    does all that for a list of tasks, and measures the outcome like a real run
-``refusals``  names whatever the model would otherwise have to ignore
+``refusals``  names the workloads and faults that the model can't simulate
 """

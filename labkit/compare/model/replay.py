@@ -13,6 +13,7 @@ from labkit.compare.model.dispatch import BROKER_DELAY, dispatch
 from labkit.compare.model.routing import Router
 from labkit.compare.model.topology import ModelTopology
 from labkit.compare.strategy import Strategy
+from labkit.compare.support.checking import check_model
 from labkit.ledger.roster import Roster
 from labkit.ledger.worker_setup import setup_of
 from labkit.results.simulated import Replayed, SimulatedRun, SimulatedWorkload
@@ -78,8 +79,10 @@ def simulated_result(
         "seconds_per_dot": workload.pace,
         "speeds": dict(speeds),
         **about_team(roster, compared=True),
-        "notes": [*about.get("notes", ()), *layout.notes],
+        "notes": [*about.get("notes", ()), *layout.notes, *check_model(strategy, layout)],
     }
+    if layout.caveats:
+        conditions["caveats"] = list(layout.caveats)
     if layout.is_chosen_live:
         conditions["chooses_queues"] = True
     return Result.from_run(SimulatedRun(strategy.label, conditions, workload, replayed, team))

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from labkit.base import checks
-from labkit.compare.layout import Layout, queue_type_of
+from labkit.compare.layout import Layout, queue_type_of, true_speed
 
 NO_LIMIT = 0
 # https://www.rabbitmq.com/docs/confirms
@@ -69,7 +68,7 @@ class ModelTopology:
     def of(
         cls, layout: Layout, task_ids: Iterable[str], speeds: Sequence[float], pace: float, queue_type: str
     ) -> ModelTopology:
-        """Return the topology of a checked layout. It ignores whatever ``refusals`` would name.
+        """Return the topology of a checked layout. It ignores whatever ``check_model`` would name.
 
         Args:
             layout: The result of ``checked_layout``.
@@ -89,10 +88,7 @@ class ModelTopology:
 
 
 def _worker(settings: Mapping[str, Any], speed: float, pace: float, queues: Iterable[int]) -> ModelWorker:
-    speed = settings.get("speed", speed)
-    own_pace = settings.get("seconds_per_dot", pace)
-    if pace and own_pace != pace:
-        speed = speed * pace / own_pace if own_pace else math.inf
+    speed = true_speed(settings, speed, pace)
     worker = ModelWorker(speed, settings.get("concurrency", 1), settings["ack_when"] == "before")
     if settings.get("poll_interval") is None:
         return worker
@@ -119,7 +115,9 @@ def _queues(layout: Layout, queue_type: str) -> list[ModelQueue]:
             queue.consumers.append(Consumers(members[limit], own.get("priority") or 0))
     for name, queue in queues.items():
         if layout.queues[name].get("x-single-active-consumer") and queue.consumers:
-            active = max(queue.consumers, key=lambda consumers: consumers.priority)
+            # A classic queue ignores consumer priorities here.
+            candidates = queue.consumers if queue.is_quorum else queue.consumers[:1]
+            active = max(candidates, key=lambda consumers: consumers.priority)
             queue.consumers = [active._replace(members=active.members[:1])]
     return list(queues.values())
 

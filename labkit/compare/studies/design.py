@@ -13,6 +13,7 @@ from labkit.base import checks
 from labkit.base.words import duration, listed, plural
 from labkit.compare import planning, task_attributes
 from labkit.compare.description import describe
+from labkit.compare.feasibility import with_true_label
 from labkit.compare.model import refusals
 from labkit.compare.model.dispatch import OVERHEAD
 from labkit.compare.scenarios import Focus, Scenario
@@ -92,6 +93,7 @@ class Design:
         model_notes: Sentences about what the model assumes for these strategies.
         is_stream: Whether the tasks of ``base`` are repeated with random gaps.
         splits_tasks: Whether the tasks are split into short and long ones, because the measure is about one of those.
+        warnings: Sentences about the settings that won't take effect.
     """
 
     base: Setup
@@ -105,6 +107,7 @@ class Design:
     model_notes: tuple[str, ...] = ()
     is_stream: bool = False
     splits_tasks: bool = False
+    warnings: tuple[str, ...] = ()
 
     @property
     def is_poisson(self) -> bool:
@@ -329,6 +332,12 @@ def design_study(
         raise UsageError(
             f"A study can have at most {MAX_STRATEGIES} strategies.", do="Use fewer.", field="strategies"
         )
+    for strategy in chosen:
+        if strategy.command:
+            raise strategy.impossible(
+                "runs your own command, which a study can't do", do="Race it with compare instead."
+            )
+    team = tuple(planning.checked_team(workers, speeds, defaults.speeds))
     pace = checks.number(
         "seconds_per_dot", defaults.seconds_per_dot if seconds_per_dot is None else seconds_per_dot, above=0
     )
@@ -344,9 +353,9 @@ def design_study(
     pattern = pattern_of(given)
     faults = defaults.faults if faults is None else faults
     base = Setup(
-        strategies=tuple(chosen),
+        strategies=tuple(with_true_label(strategy, team) for strategy in chosen),
         tasks=[] if pattern else planning.checked_tasks(given, pace),
-        team=tuple(planning.checked_team(workers, speeds, defaults.speeds)),
+        team=team,
         pace=pace,
         latency=defaults.latency if latency is None else latency,
         faults=(faults,) if isinstance(faults, Fault) else tuple(faults),
@@ -395,14 +404,15 @@ def _probed(design: Design, measure: str | None) -> Design:
     for value, plan in zip(ends, plans, strict=True) if label else ():
         changes_tasks = design.splits_tasks and axis.name in design._options(value)
         check_class(label, plan.tasks, f" when {axis.name} is {axis.text(value)}" if changes_tasks else "")
-    notes = [note for plan in plans for entry in plan.entries for note in (*plan.notes, *entry.layout.notes)]
-    design = replace(design, quantity=quantity, model_notes=tuple(notes))
+    layouts = [entry.layout for plan in plans for entry in plan.entries]
+    warnings = [caveat for layout in layouts for caveat in layout.caveats]
+    warnings += [note for layout in layouts for note in layout.notes]
+    design = replace(design, quantity=quantity, warnings=tuple(dict.fromkeys(warnings)))
     try:
-        for plan in plans:
-            plan.check_model()
+        notes = [note for plan in plans for note in (*plan.notes, *plan.check_model())]
     except UsageError as error:
         return replace(design, obstacle=error)
-    return design
+    return replace(design, model_notes=(*warnings, *notes))
 
 
 def _check_size(design: Design) -> None:

@@ -78,7 +78,9 @@ def race_points(design: Design, lab: Lab, options: Mapping[str, Any], progress: 
             setup = design.setup(value, seed)
             comparison = compare(lab, **setup.arguments(), **options, loads=False, on_progress=lambda _: None)
             for result in comparison:
-                notes.update(dict.fromkeys(result.facts.conditions.notes))
+                notes.update(
+                    dict.fromkeys([*result.run.about.get("caveats", ()), *result.facts.conditions.notes])
+                )
                 if result.facts.was_busy:
                     notes[
                         "Other programs kept this computer busy, which may have slowed some races down."

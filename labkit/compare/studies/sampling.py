@@ -11,10 +11,10 @@ import numpy.typing as npt
 from labkit.compare import task_attributes
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.layout import MAX_SIMULATED_QUEUES, ROUTING_SEED, BrokerFeatures
-from labkit.compare.model import refusals
 from labkit.compare.model.replay import replay, simulated_result
 from labkit.compare.studies.design import Design, Setup
 from labkit.compare.studies.quantities import measured_classes
+from labkit.compare.support.checking import check_model
 from labkit.compare.utilization import dots_per_second
 from labkit.results import comparison_records
 from labkit.results.comparison import Comparison
@@ -63,7 +63,7 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
     for strategy in strategies:
         team = strategy.team(setup.team)
         layout = checked_layout(strategy, tasks, team, BrokerFeatures(), MAX_SIMULATED_QUEUES)
-        refusals.check_strategy(strategy, layout)
+        check_model(strategy, layout)
         replayed = replay(
             strategy, layout, team, workload, setup.latency + setup.overhead / 2, seed=ROUTING_SEED + seed
         )
@@ -73,7 +73,10 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
             results.append(simulated_result(strategy, layout, speeds, workload, replayed, about))
             continue
         slots = [settings["concurrency"] for settings in layout.worker_settings]
-        capacity = tuple(slot_speeds(team, slots))
+        own_speeds = [
+            settings.get("speed", speed) for settings, speed in zip(layout.worker_settings, team, strict=True)
+        ]
+        capacity = tuple(slot_speeds(own_speeds, slots))
         if capacity not in ideals:
             schedule = Schedule(tasks, capacity, setup.pace)
             ideals[capacity] = schedule.greedy(), schedule.lower_bound()

@@ -223,6 +223,7 @@ def racing_notice(design: Design, seconds: float) -> str:
     races = plural(len(design.axis.values) * design.seeds, "race")
     longer = ", or longer if the faults slow the workers down" if design.base.faults else ""
     reason = design.obstacle.what if design.obstacle else ""
+    reason = " ".join([*design.warnings, reason])
     return f"{reason} Racing every point instead will take about {duration(math.ceil(seconds))} ({races}){longer}."
 
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import fields, replace
+from dataclasses import fields
 from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import brief, numbered_twins, plural
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategy import Strategy, with_settings
 from labkit.errors import UsageError
 from labkit.results.curves.curves import Axis
 from labkit.tasks.patterns import Pattern
@@ -102,7 +102,7 @@ def followers(name: str, strategies: Sequence[Strategy]) -> list[bool]:
 def with_value(strategy: Strategy, name: str, value: float) -> Strategy:
     """Return the strategy with this setting changed."""
     settings: dict[str, Any] = {name: value}
-    return replace(strategy, **settings)
+    return with_settings(strategy, **settings)
 
 
 def line_labels(strategies: Sequence[Strategy], name: str, follows: Sequence[bool]) -> tuple[str, ...]:
