@@ -6,6 +6,7 @@ examples:
   labkit compare --workload 5,1,5,1 --fault crash:worker-1@0.3
   labkit compare --workload jobs.csv --workers 8 --save results
   labkit compare --workers 4 --vary utilization=0.5,0.7,0.9
+  labkit compare --command "python worker.py {prefetch} {queue}"
 
 For every setting of a strategy or workload, see docs/reference/settings.md.
 An impossible combination or an unusable file gives exit status 2.
@@ -20,7 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labkit.base.progress import say, waiting
-from labkit.commands import arguments, compare_study, long_comparison
+from labkit.commands import arguments, compare_own_worker, compare_study, long_comparison
 from labkit.commands.compare_output import (
     print_catalog,
     print_code,
@@ -62,6 +63,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         f" equal:count=20 (default: {DEFAULT_WORKLOAD})",
     )
     option("--workers N", "the number of workers (default: 2)")
+    what.add_argument(
+        "--command",
+        dest="worker_command",
+        metavar="CMD",
+        help="run your own worker, with each strategy's {prefetch} (0 for no limit) and {queue} filled in",
+    )
     add_speeds(what, "one speed per worker")
     option(
         "--fault F",
@@ -122,6 +129,8 @@ def run(args: argparse.Namespace) -> int:
         return 0
     if args.code is not None:
         with blaming_arguments():
+            if args.worker_command is not None:
+                compare_own_worker.refuse_options(args)
             print_code(args)
         return 0
     with blaming_arguments():
@@ -129,12 +138,14 @@ def run(args: argparse.Namespace) -> int:
             long_comparison.refuse_race_options(args)
         _refuse_unused_options(args)
         settings = settings_of(args)
+        if args.worker_command is not None or any(compare_own_worker.commands_of(args, settings)):
+            compare_own_worker.refuse_options(args)
     if args.vary or args.seeds:
         compare_study.run(args, settings)
-    elif args.simulate or _prefers_model(args, settings):
+    elif args.simulate:
         _simulate(args, settings)
     else:
-        _race(args, settings)
+        _race_or_simulate(args, settings)
     return 0
 
 
@@ -148,24 +159,34 @@ def _refuse_unused_options(args: argparse.Namespace) -> None:
         raise UsageError("--overhead applies only to the model, not to a real broker.", do="Add --simulate.")
 
 
-def _prefers_model(args: argparse.Namespace, settings: Mapping[str, Any]) -> bool:
-    """Check and describe the race. Return True if it is so long that the user would rather simulate it."""
+def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
+    """Check, describe and run the race, unless it is so long that the user would rather simulate it."""
     from labkit.compare import ComparisonPlan, file_names
     from labkit.compare.planning import ANNOUNCED_FROM
+    from labkit.compare.worker_pool import ONLY_THREADS_RACE
 
     with blaming_arguments():
-        plan = _plan(settings)
+        has_command = any(compare_own_worker.commands_of(args, settings))
+        plan = _plan({**settings, "obstacle": ONLY_THREADS_RACE if has_command else ""})
+        sample = plan if isinstance(plan, ComparisonPlan) else plan.sample
+        warnings = compare_own_worker.warnings(args, sample)
         if args.save is not None:  # before a long run, not after it
             arguments.create_folder(args.save, file_names(strategy.label for strategy in plan.strategies))
     if isinstance(plan, ComparisonPlan):
         print_plan(plan, details=args.details)
     if plan.shortage:
         say_wrapped(plan.shortage)
+    if has_command:
+        say_wrapped(compare_own_worker.pace_notice(sample))
+    for warning in warnings:
+        say_wrapped(f"Warning: {warning}")
     if plan.is_too_long and not args.yes:
-        return long_comparison.prefers_model(plan, args, is_file=has_file(args))
-    if plan.seconds >= ANNOUNCED_FROM:
-        say_wrapped(str(plan))
-    return False
+        if long_comparison.prefers_model(plan, args, is_file=has_file(args)):
+            _simulate(args, settings)
+            return
+    elif plan.seconds >= ANNOUNCED_FROM:
+        say_wrapped(long_comparison.estimate(plan, args))
+    _race(args, compare_own_worker.race_settings(args, settings, plan.seconds), warnings)
 
 
 def _plan(settings: Mapping[str, Any]) -> ComparisonPlan | RoughPlan:
@@ -183,8 +204,18 @@ def _plan(settings: Mapping[str, Any]) -> ComparisonPlan | RoughPlan:
         return plan_comparison(**settings)
 
 
-def _race(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
+def _race(args: argparse.Namespace, settings: Mapping[str, Any], printed_warnings: list[str]) -> None:
+    from labkit.compare import Race, RaceObserver
     from labkit.lab import Lab
+
+    class BrokerWarnings(RaceObserver):
+        """Print the warnings that depend on RabbitMQ's version and plugins."""
+
+        def race_begins(self, race: Race) -> None:
+            for warning in compare_own_worker.warnings(args, race._plan):
+                if warning not in printed_warnings:
+                    printed_warnings.append(warning)
+                    say_wrapped(f"Warning: {warning}")
 
     with (
         arguments.broker_meanwhile(install=False, quiet=not args.details) as broker,
@@ -193,7 +224,7 @@ def _race(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
         blaming_arguments(),
     ):
         # The estimate and any shortage of workers have already been printed.
-        comparison = lab.compare(**settings, on_progress=lambda _: None)
+        comparison = lab.compare(**settings, observers=[BrokerWarnings()], on_progress=lambda _: None)
     print_results(comparison, details=args.details)
     _save(comparison, args.save, args.details)
 

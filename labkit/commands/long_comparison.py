@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labkit.base.progress import say
@@ -59,21 +60,34 @@ def prefers_model(plan: ComparisonPlan | RoughPlan, args: argparse.Namespace, *,
     Raises:
         UsageError: The user wants neither, or nobody can answer. The error lists the ways forward.
     """
-    obstacle = _obstacle(plan)
-    estimate = " ".join(filter(None, [str(plan), obstacle]))
+    obstacle = "The model can't simulate your command." if _has_command(plan, args) else _obstacle(plan)
+    notice = " ".join(filter(None, [estimate(plan, args), obstacle]))
     advice = _advice(plan, args, is_file=is_file, can_simulate=not obstacle)
     if not sys.stdin.isatty():
-        raise UsageError(estimate, do=advice)
+        raise UsageError(notice, do=advice)
     if obstacle:
-        answer = ask(f"{estimate} Start it? [y/N] ")
+        answer = ask(f"{notice} Start it? [y/N] ")
     else:
-        say(estimate)
+        say(notice)
         answer = ask("Simulate it instead (s), start it anyway (y), or cancel (n)? [s/y/N] ")
     if answer in ("y", "yes"):
         return False
     if answer in ("s", "simulate") and not obstacle:
         return True
     raise UsageError("The comparison wasn't started.", do=advice)
+
+
+def estimate(plan: ComparisonPlan | RoughPlan, args: argparse.Namespace) -> str:
+    """Return how long the race takes. For a command, suggest no speed-up, because it keeps its own pace."""
+    from labkit.compare import ComparisonPlan
+
+    if isinstance(plan, ComparisonPlan) and _has_command(plan, args):
+        return str(replace(plan, max_speed_up=plan.speed_up))
+    return str(plan)
+
+
+def _has_command(plan: ComparisonPlan | RoughPlan, args: argparse.Namespace) -> bool:
+    return bool(args.worker_command) or any(strategy.command for strategy in plan.strategies)
 
 
 def can_plan(args: argparse.Namespace) -> bool:
@@ -114,7 +128,9 @@ def _advice(
     if can_simulate and is_file and can_plan(args):
         lines += [FIND_WORKERS, f"  {plan_command(args)}"]
     anyway = "To run it on the broker anyway, add --yes."
-    if isinstance(plan, ComparisonPlan) and plan.suggested_speed_up is not None:
+    if _has_command(plan, args):
+        anyway += " To shorten it, use fewer tasks."
+    elif isinstance(plan, ComparisonPlan) and plan.suggested_speed_up is not None:
         anyway += f" To shorten it, use --speed-up {plan.suggested_speed_up:.12g}."
     return f"\n{INDENT}".join([*lines, anyway])
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import replace
 from pathlib import Path
 from types import ModuleType
 
@@ -12,6 +11,7 @@ from labkit.base.log import ignoring
 from labkit.base.words import some
 from labkit.compare import Strategy
 from labkit.compare.course_file import file_error, is_strategy_class, run_file, strategies_in
+from labkit.compare.strategy import with_typed_settings
 from labkit.errors import UsageError
 
 FROM_FILE = re.compile(r"(?P<path>.+?\.py)(?::(?P<name>[^,]*))?(?:,(?P<settings>.*))?", re.DOTALL)
@@ -33,7 +33,7 @@ def parse_strategies(texts: Iterable[str]) -> list[Strategy]:
         if path not in modules:
             modules[path] = run_file(path, f"strategy_file_{len(modules) + 1}")
         strategy = _find_strategy(modules[path], path, (match["name"] or "").strip())
-        strategies.append(_with_settings(strategy, match["settings"] or ""))
+        strategies.append(with_typed_settings(strategy, match["settings"] or ""))
     return strategies
 
 
@@ -83,12 +83,3 @@ def _find_strategy(module: ModuleType, path: Path, name: str) -> Strategy:
         f"{path.name} has no strategy named {name!r}." if name else f"{path.name} defines several strategies."
     )
     raise UsageError(what, do=f"It defines {some(defined)}. For example, use {path.name}:{defined[0]}.")
-
-
-def _with_settings(strategy: Strategy, settings: str) -> Strategy:
-    """Return the strategy with settings such as "prefetch=1,ack=automatic", and its other settings unchanged."""
-    if not settings.strip():
-        return strategy
-    parsed = type(strategy).parse(f"default,{settings}")
-    names = [setting.partition("=")[0].strip() for setting in settings.split(",")]
-    return replace(strategy, **{name: getattr(parsed, name) for name in names})
