@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from labkit.base.words import listed, plural
@@ -19,7 +20,7 @@ OWN_QUESTION = "Which strategy handles this workload best?"
 class Banner(NamedTuple):
     """A ``headline``, a line about the ``workload``, and a ``note``, which is an error if ``is_problem``.
 
-    ``shortage`` says so if there are far too few workers.
+    ``shortage`` says so if there are far too few workers, and ``warnings`` name the settings that won't take effect.
     """
 
     headline: str
@@ -27,6 +28,7 @@ class Banner(NamedTuple):
     note: str = ""
     is_problem: bool = False
     shortage: str = ""
+    warnings: Sequence[str] = ()
 
 
 def for_settings(form: Form) -> Banner:
@@ -37,7 +39,11 @@ def for_settings(form: Form) -> Banner:
     if form.settings is None or form.plan is None:
         return Banner(headline, note=str(form.problem), is_problem=True)
     return Banner(
-        headline, _workload(form.settings, form.plan), form.plan.in_turn, shortage=form.plan.shortage
+        headline,
+        _workload(form.settings, form.plan),
+        form.plan.in_turn,
+        shortage=form.plan.shortage,
+        warnings=form.warnings,
     )
 
 
@@ -79,6 +85,8 @@ def _workload(settings: Settings, plan: ComparisonPlan) -> str:
     if settings.faults and (scenario is None or plan.description != scenario.description):
         clock = "" if plan.speed_up == 1 else " on your clock"
         text += f" {plural(len(settings.faults), 'fault')}{clock}: {listed([*map(str, settings.faults)])}."
+    if "command" in settings._worker_kinds():
+        text += f" These times assume that your command takes {plan.pace:g} s per dot."
     return _titled(plan.title, text)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from labkit.compare.fault_targets import THREAD_ACTIONS
 from labkit.compare.worker_pool import fault_refusal
 from labkit.faults import FAULTS, JOIN, find_fault
@@ -15,22 +17,24 @@ def label(what: str) -> str:
     return what if kind is None else kind.label
 
 
-def offered(worker_kind: str) -> list[str]:
-    """Return the faults that can be scheduled for this kind of worker."""
-    return [
-        name for name, kind in FAULTS.items() if kind.in_menus and fault_refusal(kind, worker_kind) is None
-    ]
+def offered(worker_kinds: Collection[str]) -> list[str]:
+    """Return the faults that can be scheduled for all of these kinds of worker."""
+    names = []
+    for name, fault in FAULTS.items():
+        if fault.in_menus and not any(fault_refusal(fault, kind) for kind in worker_kinds):
+            names.append(name)
+    return names
 
 
-def choices(worker_kind: str, chosen: str) -> list[tuple[str, str]]:
+def choices(worker_kinds: Collection[str], chosen: str) -> list[tuple[str, str]]:
     """Return each fault that can be scheduled with its text; the ``chosen`` one stays even if it is refused."""
-    return [(what, label(what)) for what in dict.fromkeys([*offered(worker_kind), chosen])]
+    return [(what, label(what)) for what in dict.fromkeys([*offered(worker_kinds), chosen])]
 
 
-def buttons(worker_kind: str, *, is_paused: bool) -> tuple[list[str], list[str]]:
+def buttons(worker_kinds: Collection[str], *, is_paused: bool) -> tuple[list[str], list[str]]:
     """Return the faults for the buttons and for the menu; Resume replaces Freeze while the worker is paused."""
-    faults = [what for what in offered(worker_kind) if what != "resume"]
-    if worker_kind == "threads":
+    faults = [what for what in offered(worker_kinds) if what != "resume"]
+    if "threads" in worker_kinds:
         # A thread only connects through a tap if such a fault has been scheduled for it.
         faults = [what for what in faults if FAULTS[what].target != "connection" or what in THREAD_ACTIONS]
     prominent = ["resume" if what == "pause" and is_paused else what for what in faults if what in PROMINENT]

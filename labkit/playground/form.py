@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -17,7 +17,7 @@ from labkit.playground.limits import MAX_WORKERS
 from labkit.playground.model_offer import ModelOffer, offer_for
 from labkit.playground.picks import Picks
 from labkit.playground.scheduled_fault import ScheduledFault
-from labkit.playground.settings import MAX_SIMULATED_WORKERS, Settings
+from labkit.playground.settings import MAX_SIMULATED_WORKERS, Settings, worker_kinds
 from labkit.playground.workload import COSTS, FILE, SPEED_UP, keep_upload
 from labkit.results.phrases import quoted
 from labkit.tasks import WORKLOADS
@@ -54,7 +54,8 @@ class Form:
     """The page's controls.
 
     After ``review``, there is the ``plan`` for a race, an ``offer`` for a race that is too large, or a ``problem``.
-    ``settings`` are those of the race or of the simulation on offer, and None if nothing can run.
+    ``settings`` are those of the race or of the simulation on offer, and None if nothing can run. ``warnings`` name
+    the settings that won't take effect in the race.
     """
 
     def __init__(self, settings: Settings, own_strategies: Iterable[Strategy] = ()) -> None:
@@ -64,6 +65,7 @@ class Form:
         self.plan: ComparisonPlan | None = None
         self.offer: ModelOffer | None = None
         self.problem: UsageError | None = None
+        self.warnings: list[str] = []
         self.put(settings)
 
     def put(self, settings: Settings) -> None:
@@ -169,6 +171,7 @@ class Form:
         self.plan = None
         self.offer = None
         self.problem = None
+        self.warnings = []
         try:
             self._plan_or_offer(self.typed_settings(), broker)
         except UsageError as error:
@@ -200,6 +203,7 @@ class Form:
             self.settings = self.offer.settings
         else:
             self.settings = settings
+            self.warnings = settings._warnings(self.plan)
 
     def typed_settings(self) -> Settings:
         """Return what the controls say, whether or not that can be raced."""
@@ -218,6 +222,15 @@ class Form:
             latency=round_trip / 2,
             in_turn=self.in_turn,
         )
+
+    def commands(self) -> list[str]:
+        """Return every command that Run would start, even while another setting is invalid.
+
+        Invisible characters are spelled out, because a command may come from someone else's saved comparison.
+        """
+        shared = self.texts["command"] if self.worker_kind == "command" else ""
+        commands = [str(pick.latest().command or shared).strip() for pick in self.picks.picked]
+        return [text if text.isprintable() else repr(text) for text in dict.fromkeys(commands) if text]
 
     def _seconds_per_dot(self) -> float:
         return _duration(self.texts["seconds_per_dot"], "The time per dot", "seconds_per_dot")
@@ -243,6 +256,10 @@ class Form:
         scenario = [(self.scenario, SCENARIOS[self.scenario].title)] if self.scenario in SCENARIOS else []
         ready_made = [(name, f"Built-in: {name}") for name in WORKLOADS]
         return [*scenario, (COSTS, "Custom costs"), (FILE, "Uploaded file"), *ready_made]
+
+    def worker_kinds(self) -> Collection[str]:
+        """Return the kinds of worker that a scheduled fault has to suit."""
+        return worker_kinds((pick.latest() for pick in self.picks.picked), self.worker_kind)
 
     def worker_names(self, row: FaultRow) -> list[str]:
         """Return the workers that a scheduled fault can hit, and the one that it is set to."""

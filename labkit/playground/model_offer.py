@@ -40,7 +40,7 @@ def offer_for(settings: Settings, refusal: UsageError) -> ModelOffer | None:
     """
     is_too_large = isinstance(refusal, TooLargeError)
     # A strategy may have been refused for its number of queues.
-    if not (is_too_large or refusal.field == "strategies") or settings.worker_kind == "command":
+    if not (is_too_large or refusal.field == "strategies") or "command" in settings._worker_kinds():
         return None
     simulated = replace(
         settings,

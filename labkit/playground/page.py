@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from pathlib import Path
 
 from labkit import live
 from labkit.base.log import ignoring, logger
@@ -329,13 +330,14 @@ class Page:
         drawing = gallery.drawn.get(self.result_tab) if gallery else None
         if self.tab == CURVES:
             drawing = self.curves.drawing
-        worker_kind = playground.last_settings.worker_kind if playground.last_settings else "threads"
-        buttons, more_faults = fault_menu.buttons(worker_kind, is_paused=playground.paused(self.target))
+        worker_kinds = playground.last_settings._worker_kinds() if playground.last_settings else {"threads"}
+        buttons, more_faults = fault_menu.buttons(worker_kinds, is_paused=playground.paused(self.target))
         page = markup.render(
             page=self,
             form=self.form,
             playground=playground,
             banner=self._banner(),
+            folder=Path.cwd(),
             stopping=self._stopping,
             result_tabs=result_tabs,
             drawing=drawing,

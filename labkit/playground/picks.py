@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import Field, dataclass, field, fields, replace
+from dataclasses import Field, dataclass, field, fields
 from typing import Any, NamedTuple
 
 from labkit.base import checks
 from labkit.clients.worker_settings import yes_or_no
 from labkit.compare import STRATEGIES, Strategy
 from labkit.compare.course_file import BUILT_IN_STRATEGIES
+from labkit.compare.strategy import with_settings
 from labkit.errors import UsageError
 from labkit.playground.settings import MAX_STRATEGIES, without_scenario_name
 
@@ -26,10 +27,10 @@ HINTS = {
     "queue_type": "",
     "priorities": "One priority per worker, such as 10/0. Leave it empty to prefer the fastest workers.",
 }
-PLACEHOLDERS = {"prefetch": "no limit"}
-LABELS = {"ack_when": "When to ack"}
+PLACEHOLDERS = {"prefetch": "no limit", "command": "optional, such as python v2.py {prefetch} {queue}"}
+LABELS = {"ack_when": "When to ack", "command": "Own command"}
 # The form offers these for every strategy, after the strategy's own controls.
-WORKER_CONTROLS = ("ack_when", "concurrency")
+WORKER_CONTROLS = ("ack_when", "concurrency", "command")
 
 
 class Option(NamedTuple):
@@ -56,7 +57,7 @@ class Pick:
         settings = {setting.name: setting for setting in self._settings()}
         changes = {name: self._parse(settings[name], text.strip()) for name, text in self.typed.items()}
         try:
-            strategy = replace(self.original, **changes)
+            strategy = with_settings(self.original, **changes)
         except UsageError as error:
             raise UsageError(
                 f"{title_of(self.original)}: {error.what}", do=error.do, field="strategies"

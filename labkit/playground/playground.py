@@ -187,7 +187,7 @@ class Playground:
         settings.plan(self.broker_features)  # refuses what this RabbitMQ lacks
         with contextlib.ExitStack() as cleanup:
             if self.screen is not None or not self.observers:
-                faults: list[str] | None = [] if settings.worker_kind == "threads" else None
+                faults: list[str] | None = [] if settings._worker_kinds() == {"threads"} else None
                 view = cleanup.enter_context(Watch(lab, screen=self.screen, follow=True, faults=faults))
                 view.buttons.injected = self._note_button
                 self._view = view

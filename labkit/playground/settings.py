@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from labkit.base import checks
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
-from labkit.compare.catalog import RoundRobin
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
 from labkit.compare.rough_plan import RoughPlan, rough_plan
 from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
+from labkit.compare.strategy import with_settings
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
@@ -30,6 +30,7 @@ from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.workload import FILE, Workload
 from labkit.programs.program_launcher import MAX_PROGRAMS
 from labkit.tasks import WORKLOADS, Task
+from labkit.tasks.poisson_arrivals import POISSON
 
 MAX_SIMULATED_WORKERS = checks.MOST_WORKERS
 MAX_STRATEGIES = 4
@@ -57,7 +58,8 @@ class Settings:
         seconds_per_dot: How long one unit of work takes, in seconds.
         scheduled_faults: The faults to inject.
         worker_kind: ``"threads"``, ``"processes"`` or ``"command"``. See ``Lab.compare``.
-        command: The command that starts one worker, if ``worker_kind`` is ``"command"``.
+        command: The command that starts one worker, if ``worker_kind`` is ``"command"``. A strategy's own
+            ``command`` takes its place.
         file: The path of the workload's file, if ``workload`` is ``"your file"``.
         costs: The tasks' costs in dots, such as ``"5, 1, 12x0.5"``, or their durations, such as ``"2s, 12x500ms"``,
             if ``workload`` is ``"costs"``.
@@ -153,10 +155,12 @@ class Settings:
     # --- what runs ---------------------------------------------------------------------------
 
     def runnable_strategies(self) -> list[Strategy]:
-        """Return the strategies as they will actually run, without any settings that a command controls itself."""
-        if self.worker_kind == "command":
-            return [_as_command_runs_it(strategy) for strategy in self.strategies]
+        """Return the strategies as a list for ``compare``."""
         return list(self.strategies)
+
+    def _worker_kinds(self) -> set[str]:
+        """Return the kinds of worker that the strategies run."""
+        return worker_kinds(self.strategies, self.worker_kind)
 
     def faults_for_happen(self) -> list[ScheduledFault]:
         """Return the faults that need ``happen`` because ``compare`` can't inject them.
@@ -164,7 +168,7 @@ class Settings:
         These are faults that target a single strategy, and those that you have to end with a button.
         """
         # Threads have no button that ends a silence.
-        manual = ("pause",) if self.worker_kind == "threads" else ("pause", "silence")
+        manual = ("pause",) if "threads" in self._worker_kinds() else ("pause", "silence")
         return [
             fault
             for fault in self.faults
@@ -203,7 +207,7 @@ class Settings:
 
     def _speed_up(self) -> float:
         """Return the speed-up that ``compare`` applies. A command keeps its own pace, so its file is just shortened."""
-        return 1.0 if self.worker_kind == "command" else self.source.speed_up
+        return 1.0 if "command" in self._worker_kinds() else self.source.speed_up
 
     def _compare_tasks(self) -> list[Task] | None:
         """Return the tasks at their original speed, or None for those of a scenario."""
@@ -234,7 +238,12 @@ class Settings:
         if self.worker_kind != "threads":
             arguments["worker_kind"] = self.worker_kind
         if self.worker_kind == "command":
-            arguments |= {"command": self.command, "seconds_per_dot": 0, "timeout": MAX_RUN_SECONDS}
+            arguments["command"] = self.command
+        if "command" in self._worker_kinds():
+            arguments["timeout"] = MAX_RUN_SECONDS
+        # A command's pace is unknown, but arrivals can't be fitted to a utilization without assuming one.
+        if self._worker_kinds() == {"command"} and self.workload != POISSON:
+            arguments["seconds_per_dot"] = 0
         return arguments
 
     def code(self, injected_faults: tuple[ScheduledFault, ...] = ()) -> str:
@@ -244,9 +253,13 @@ class Settings:
                 self.strategies, self.source.code(self.seconds_per_dot), self.arguments()
             )
         settings = replace(self, scheduled_faults=(*self.scheduled_faults, *injected_faults))
+        workload = self.source.code(self.seconds_per_dot, sped_up=self._speed_up() == 1)
+        if self.workload == FILE and self._worker_kinds() == {"command"}:
+            # ``compare`` gets no pace with which to convert the file's seconds to dots.
+            workload += f".tasks(seconds_per_dot={self.seconds_per_dot!r})"
         return program(
             self.runnable_strategies(),
-            self.source.code(self.seconds_per_dot, sped_up=self._speed_up() == 1),
+            workload,
             settings._compare_arguments(),
             scheduled_faults=settings.faults_for_happen(),
         )
@@ -270,9 +283,16 @@ class Settings:
         if self.simulated:
             self._check_model(plan)
         else:
-            check_plan(plan, self.worker_kind)
+            self._warnings(plan)
             check_length(plan, self.source)
         return plan
+
+    def _warnings(self, plan: ComparisonPlan) -> list[str]:
+        """Return a sentence about each setting that won't take effect. Raise UsageError if the plan can't run."""
+        command = self.command if self.worker_kind == "command" else ""
+        with self._naming_the_setting():
+            # The banner already says that a command's pace is only an assumption.
+            return check_plan(replace(plan, pace=0.0), self.worker_kind, command)
 
     def outline(self) -> ComparisonPlan | RoughPlan:
         """Return the plan, or only a rough one for a large file. It may be too long to race.
@@ -360,14 +380,14 @@ class Settings:
     def _max_workers(self) -> int:
         if self.simulated:
             return MAX_SIMULATED_WORKERS
-        return MAX_WORKERS if self.worker_kind == "threads" else MAX_PROGRAMS
+        return MAX_WORKERS if self._worker_kinds() == {"threads"} else MAX_PROGRAMS
 
     def _check_workers(self) -> None:
-        check_kind(self.worker_kind, self.command)
+        check_kind(self.worker_kind, self.command, self.strategies)
         if self.simulated and self.worker_kind != "threads":
             raise UsageError("The model simulates only worker threads.", do=USE_THREADS, field="worker_kind")
         limit = self._max_workers()
-        noun = "workers" if self.worker_kind == "threads" else "worker processes"
+        noun = "workers" if self._worker_kinds() == {"threads"} else "worker processes"
         if len(self.speeds) > limit and not self.simulated:
             raise TooLargeError(f"A race can have at most {limit} {noun}.", field="speeds")
         if not 1 <= len(self.speeds) <= limit:
@@ -381,48 +401,31 @@ class Settings:
             raise UsageError(
                 f"Use a latency of 0 to {2000 * MAX_LATENCY:,.0f} ms per round trip.", field="latency"
             )
-        if self.latency and self.worker_kind != "threads":
-            do = "Set it to 0, or run the workers as threads."
-            raise UsageError("Latency can only be simulated for worker threads.", do=do, field="latency")
-        if self.worker_kind == "command" and set(self.speeds) != {1}:
-            do = "Enter the number of workers instead of their speeds."
-            raise UsageError(
-                "The lab can't change the speed of workers that run your own command.", do=do, field="speeds"
-            )
 
     def _check_strategies(self) -> None:
         if not 1 <= len(self.strategies) <= MAX_STRATEGIES:
             raise UsageError(f"Pick 1 to {MAX_STRATEGIES} strategies.", field="strategies")
         limit = self._max_workers()
-        by_label: dict[str, Strategy] = {}
-        for strategy, runnable in zip(self.strategies, self.runnable_strategies(), strict=True):
+        labels = set()
+        for strategy in self.strategies:
             team = strategy.team(self.speeds)
             if len(team) > limit:
                 do = f"Use at most {limit:,}." if self.simulated else f"A race can have at most {limit}."
                 error = strategy.impossible(f"has {len(team):,} workers", do=do)
                 raise TooLargeError(error.what, do=error.do, field=error.field)
-            if self.worker_kind == "command" and set(team) != {1}:
-                raise strategy.impossible(
-                    "sets the workers' speeds, which isn't possible with your own command", do=USE_THREADS
-                )
-            twin = by_label.get(runnable.label)
-            if twin is not None and twin.label == strategy.label:
+            if strategy.label in labels:
                 raise strategy.impossible(
                     "is selected twice", do="Change the settings of one copy, or remove it."
                 )
-            if twin is not None:
-                raise strategy.impossible(
-                    f"would behave like {twin.label!r}, because your command controls the prefetch count and acks",
-                    do="Remove one of them.",
-                )
-            by_label[runnable.label] = strategy
+            labels.add(strategy.label)
 
     def _check_fault(self, fault: ScheduledFault) -> None:
         if fault.which is not None and not 1 <= fault.which <= len(self.strategies):
             what = f"A fault is scheduled for strategy {fault.which}, which doesn't exist."
             raise UsageError(what, field="scheduled_faults")
-        if (error := fault_refusal(fault.kind, self.worker_kind)) is not None:
-            raise UsageError(error.what, do=error.do, field="scheduled_faults")
+        for kind in sorted(self._worker_kinds()):
+            if (error := fault_refusal(fault.kind, kind)) is not None:
+                raise UsageError(error.what, do=error.do, field="scheduled_faults")
         joins = sum(other.what == JOIN for other in self.faults)
         workers = [f"worker-{number}" for number in range(1, len(self.workers) + joins + 1)]
         if fault in self.faults_for_happen() and fault.kind.needs_worker and fault.worker not in workers:
@@ -460,17 +463,12 @@ class Settings:
             raise SavedRunError(what, do="Choose another folder, or save the comparison again.") from error
 
 
+def worker_kinds(strategies: Iterable[Strategy], usual_kind: str) -> set[str]:
+    """Return the kinds of worker that these strategies run. Those without a command run the ``usual_kind``."""
+    return {"command" if strategy.command else usual_kind for strategy in strategies} or {usual_kind}
+
+
 def without_scenario_name(strategy: Strategy) -> Strategy:
     """Return a changed strategy without a name from a scenario, such as "Celery defaults", which is no longer true."""
     names = {own.name for scenario in SCENARIOS.values() for own in scenario.strategies}
-    return replace(strategy, name="") if strategy.name in names else strategy
-
-
-def _as_command_runs_it(strategy: Strategy) -> Strategy:
-    """Return the strategy without the settings that a command chooses itself, so that its label doesn't claim them."""
-    strategy = without_scenario_name(strategy)
-    defaults = Strategy().team_settings()
-    if type(strategy) not in (Strategy, RoundRobin):
-        return replace(strategy, **{**defaults, "prefetch": strategy.usual_prefetch})
-    plain = Strategy(**{**vars(strategy), **defaults})
-    return replace(plain, name=plain.label.replace(Strategy().label, "one queue"))
+    return with_settings(strategy, name="") if strategy.name in names else strategy

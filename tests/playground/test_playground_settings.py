@@ -92,11 +92,6 @@ def test_plain_faults_can_be_scheduled():
         # Each of these would be fine on its own.
         ({"worker_kind": "processes", "speeds": (1,) * 60}, "speeds"),
         ({"worker_kind": "processes", "latency": 0.01}, "latency"),
-        (
-            {"worker_kind": "command", "command": "w", "speeds": (1, 0.5), "strategies": (Strategy(),)},
-            "speeds",
-        ),
-        ({"worker_kind": "command", "command": "w"}, "strategies"),
         ({"scheduled_faults": (ScheduledFault("silence", "worker-1"),)}, "scheduled_faults"),
         ({"scheduled_faults": (ScheduledFault("swallow_confirm", "worker-1"),)}, "scheduled_faults"),
         ({"scheduled_faults": (ScheduledFault("crash", "worker-5"),)}, "scheduled_faults"),
@@ -129,15 +124,6 @@ def test_strategies_that_need_threads_are_refused_by_name(worker_kind):
             assert strategy.label in problems["strategies"]
             refused.append(name)
     assert refused == ["consumer-priorities", "queue-per-customer", "polling"]
-
-
-def test_labels_do_not_claim_settings_that_a_command_ignores():
-    texts = ("prefetch=5", "round-robin,queue_type=quorum", "priority-queue,ack=automatic")
-    settings = Settings(strategies=tuple(map(Strategy.parse, texts)), worker_kind="command", command="w")
-    labels = [strategy.label for strategy in settings.plan().strategies]
-    assert labels == ["one queue", "one queue, quorum", "priority queue"]
-    celery = replace(settings, strategies=SCENARIOS["pool"].strategies[:1])
-    assert [strategy.label for strategy in celery.plan().strategies] == ["one queue"]
 
 
 def test_what_the_broker_lacks_is_refused_once_it_is_known():
