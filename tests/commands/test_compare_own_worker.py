@@ -89,9 +89,9 @@ def test_an_option_that_cannot_run_a_command_is_refused_by_name(before_race, com
     assert "command" in error
 
 
-@pytest.mark.parametrize("command", ["", "python 'worker.py"])
-def test_a_malformed_command_is_refused_before_the_broker_starts(before_race, command):
-    assert "command" in before_race("--command", command).err
+@pytest.mark.parametrize(("command", "reason"), [("", "entered"), ("python 'worker.py", "quotation")])
+def test_a_malformed_command_is_refused_before_the_broker_starts(before_race, command, reason):
+    assert reason in before_race("--command", command).err
 
 
 @pytest.mark.parametrize(
