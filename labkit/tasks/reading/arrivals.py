@@ -20,6 +20,7 @@ from labkit.tasks.units import UNITS
 
 CLOCK_SKEW = 1.0  # seconds by which the producer's clock may be ahead of the worker's
 MIN_WAIT = 0.01  # seconds; a column that is never further ahead of the start only repeats it
+ONE_BATCH = "The tasks are treated as one batch, so they all arrive at once, in the order of the file"
 
 
 @dataclass
@@ -35,6 +36,11 @@ class Arrivals:
     source: str = ""
     column: str = ""  # the main one
     caveats: list[Caveat] = field(default_factory=list)
+
+
+def as_batch(count: int) -> Arrivals:
+    """Return the arrivals of ``count`` rows whose times the user chose to ignore."""
+    return Arrivals(np.zeros(count), np.full(count, np.nan), np.zeros(count, bool), source=ONE_BATCH)
 
 
 def find_arrivals(times: Times, durations: Durations) -> Arrivals:
@@ -253,10 +259,11 @@ def _stand_in_caveat(times: Times, count: int, total: int, too_late: list[str]) 
         in_file = (
             "Turn on Celery's task_send_sent_event, and export the tasks from Flower with their `sent` times."
         )
-        return Caveat(what, in_file, is_about_arrivals=True)
+        return Caveat(what, in_file, is_about_arrivals=True, suggests_batch=2 * count > total)
     return Caveat(
         what,
         "Add the arrival times in a column named 'enqueued_at'.",
         ("arrival=COLUMN",),
         is_about_arrivals=True,
+        suggests_batch=2 * count > total,
     )

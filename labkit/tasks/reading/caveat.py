@@ -12,7 +12,8 @@ class Caveat:
     """``what`` is uncertain, and how to settle it: with a change ``in_file``, or with one of the ``options``.
 
     ``assumption`` completes "assuming …" if a column's meaning was guessed. If the caveat ``is_about_arrivals``, the
-    tasks may have arrived earlier than the workload says.
+    tasks may have arrived earlier than the workload says. If it ``suggests_batch``, the advice also says how to
+    ignore the arrival times.
     """
 
     what: str
@@ -20,10 +21,15 @@ class Caveat:
     options: tuple[str, ...] = ()
     assumption: str = ""
     is_about_arrivals: bool = False
+    suggests_batch: bool = False
 
     def text(self, interface: Interface = "python") -> str:
         """Return the warning, with advice for someone who uses this interface."""
-        return f"{self.what} {advice(self.in_file, self.options, interface)}"
+        text = f"{self.what} {advice(self.in_file, self.options, interface)}"
+        if not self.suggests_batch or interface == "upload":
+            return text
+        how = 'pass arrival="none"' if interface == "python" else "use --arrival none"
+        return f"{text} To treat the tasks as one batch, {how}."
 
     def __str__(self) -> str:
         return self.text()

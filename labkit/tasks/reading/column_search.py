@@ -28,10 +28,12 @@ from labkit.tasks.reading.named_columns import add_named
 BULLMQ_DELAY = "opts.delay"  # milliseconds after its "timestamp" at which a job is due
 
 
-def find_columns(sample: pd.DataFrame, chosen: Chosen, reserved: Collection[str] = ()) -> Columns:
+def find_columns(
+    sample: pd.DataFrame, chosen: Chosen, reserved: Collection[str] = (), *, is_batch: bool = False
+) -> Columns:
     """Return the candidates among the columns of a table. ``reserved`` columns hold something other than times.
 
-    Raise UsageError if a ``chosen`` column doesn't exist.
+    A table that ``is_batch`` needs no arrivals. Raise UsageError if a ``chosen`` column doesn't exist.
     """
     columns = Columns([str(name) for name in sample], chosen)
     free = _free_columns(columns.header, chosen, reserved)
@@ -40,7 +42,8 @@ def find_columns(sample: pd.DataFrame, chosen: Chosen, reserved: Collection[str]
     unknown = [name for name in free if name not in meanings]
     add_named(columns, _without_common_prefix(meanings))
     _guess_from_values(columns, sample[usable], unknown)
-    _find_missing_arrivals(columns, sample[usable], unknown)
+    if not is_batch:
+        _find_missing_arrivals(columns, sample[usable], unknown)
     _pair_clocks_with_days(columns, sample, usable)
     if BULLMQ_DELAY in free and not chosen.arrival:
         columns.delay = BULLMQ_DELAY

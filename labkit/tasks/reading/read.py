@@ -17,7 +17,7 @@ from labkit.base import checks
 from labkit.base.words import duration, plural
 from labkit.errors import UsageError
 from labkit.tasks.reading import saved_run, standard_workload
-from labkit.tasks.reading.arrivals import Arrivals, find_arrivals
+from labkit.tasks.reading.arrivals import ONE_BATCH, Arrivals, as_batch, find_arrivals
 from labkit.tasks.reading.attributes import Attributes, find_attribute_columns, read_attributes
 from labkit.tasks.reading.column_search import find_columns
 from labkit.tasks.reading.columns import Chosen, Columns
@@ -55,6 +55,7 @@ def read(
     or ``start`` and ``end`` name two columns whose difference is the duration. Without them the columns are found by
     their usual names. ``unit`` is that of plain numbers ("s", "ms", …), ``dates`` is "day-first" or "month-first",
     ``decimal`` is "," or ".". Unfinished tasks are left out. If there are only durations, all tasks arrive at once.
+    With ``arrival="none"``, they do so whatever times the source has.
     The result's ``understood`` says which column was used for what, and its ``caveats`` say what was a guess.
 
     ``key``, ``task_class`` and ``priority`` name the columns with those attributes, which are also found by their usual
@@ -69,21 +70,23 @@ def read(
     for attribute, name in named.items():
         if not isinstance(name, str):
             raise checks.refused(attribute, name, 'Use the name of a column, or "none".')
-    chosen = Chosen(arrival, took, start, end)
+    is_batch = arrival == "none"
+    chosen = Chosen("" if is_batch else arrival, took, start, end)
     if isinstance(source, str | Path):
         source = Path(source).expanduser()
         if saved_run.is_saved_run(source):
-            return _read_saved_run(source, named)
+            return _read_saved_run(source, named, is_batch)
         if standard_workload.is_standard_workload(source, chosen, unit):
-            return _read_standard_workload(source, named)
+            return _read_standard_workload(source, named, is_batch)
     table = open_table(source, sheet, decimal)
     names = [str(name) for name in table.sample]
-    used = find_columns(table.sample, chosen, named.values())
+    used = find_columns(table.sample, chosen, named.values(), is_batch=is_batch)
     if not used.names:
         raise no_duration_column(used)
     attribute_columns = find_attribute_columns(names, named, used.names)
+    has_arrivals = bool(used.moments) and not is_batch
     # Without arrivals, only the first column tells a row of totals from a task.
-    other_columns = [*attribute_columns.values(), *([] if used.moments else names[:1]), used.step, *used.ids]
+    other_columns = [*attribute_columns.values(), *([] if has_arrivals else names[:1]), used.step, *used.ids]
     loaded = table.load(list(dict.fromkeys(filter(None, [*used.names, *other_columns]))))
     rows = loaded[used.names]
     if len(rows) > MAX_COUNT:
@@ -91,7 +94,7 @@ def read(
             f"The table has more than {MAX_COUNT:,} rows.",
             do="Export a shorter period, such as a month. Your busiest weeks determine how many workers you need.",
         )
-    is_task = _find_tasks(loaded, used, names[0])
+    is_task = _find_tasks(loaded, used, names[0], has_arrivals)
     rows = rows.loc[is_task, used.names]
     if rows.empty:
         raise UsageError("There are no rows below the header.", do="Export the tasks again.")
@@ -99,13 +102,18 @@ def read(
         rows, used, table.local or bool(decimal), {"dates": dates, "decimal": decimal, "unit": unit}
     )
     durations = find_durations(times)
-    workload, order = _workload(find_arrivals(times, durations), durations)
+    arrivals = as_batch(times.count) if is_batch else find_arrivals(times, durations)
+    arrivals.caveats[:0] = times.clock_caveats(arrivals.column)
+    workload, order = _workload(arrivals, durations)
     attributes = read_attributes(loaded.iloc[np.flatnonzero(is_task)[order]], attribute_columns, named)
     return _with_attributes(workload, attributes, table.assumed)
 
 
-def _read_saved_run(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
+def _read_saved_run(path: Path, named: Mapping[str, str], is_batch: bool) -> RecordedWorkload:
     workload, fields = saved_run.workload(path)
+    if is_batch:
+        understood = f"{workload.understood}. {ONE_BATCH}"
+        workload = RecordedWorkload(np.zeros(len(workload)), workload.seconds, understood=understood)
     names = list(saved_run.ATTRIBUTE_FIELDS)
     rows = pd.DataFrame(fields, columns=names, dtype=object)
     columns = find_attribute_columns(names, named, taken=())
@@ -113,9 +121,10 @@ def _read_saved_run(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
     return _with_attributes(workload, read_attributes(rows, filled, chosen=filled))
 
 
-def _read_standard_workload(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
+def _read_standard_workload(path: Path, named: Mapping[str, str], is_batch: bool) -> RecordedWorkload:
     log = standard_workload.read_log(path)
-    workload, order = _workload(*log.times())
+    arrivals, durations = log.times()
+    workload, order = _workload(as_batch(len(log.jobs)) if is_batch else arrivals, durations)
     columns = find_attribute_columns(standard_workload.COLUMNS, named, taken=())
     if not named["key"] and log.jobs[standard_workload.USER].notna().any():
         columns["key"] = standard_workload.USER
@@ -137,13 +146,15 @@ def _with_attributes(
     )
 
 
-def _find_tasks(rows: pd.DataFrame, used: Columns, first_column: str) -> npt.NDArray[np.bool_]:
+def _find_tasks(
+    rows: pd.DataFrame, used: Columns, first_column: str, has_arrivals: bool
+) -> npt.NDArray[np.bool_]:
     """Return for each row whether it is a task, as opposed to an empty row, a step of a job, or a total."""
     cells = rows[used.names] if used.moments else rows
     is_task = (cells.notna() & (cells != "")).any(axis=1).to_numpy(bool, copy=True)
     if used.step:
         is_task &= ~rows[used.step].astype("str").str.contains(".", regex=False).to_numpy(bool)
-    if not used.moments:
+    if not has_arrivals:
         for place in np.flatnonzero(is_task)[-MAX_FOOTER_ROWS:]:
             if re.fullmatch(SUMMARY_ROW, str(rows[first_column].iloc[place])):
                 is_task[place] = False
@@ -180,7 +191,7 @@ def _workload(arrivals: Arrivals, durations: Durations) -> tuple[RecordedWorkloa
     else:
         sentences = [
             f"Read {plural(len(order), 'task')}",
-            "There are no arrival times, so all tasks arrive at once",
+            arrivals.source or "There are no arrival times, so all tasks arrive at once",
         ]
     sentences.append(f"The duration is {durations.source}")
     sentences += _skipped(arrivals, durations)

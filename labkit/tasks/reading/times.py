@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 
 import numpy as np
 import pandas as pd
 
+from labkit.base.words import listed
 from labkit.errors import UsageError
+from labkit.tasks.reading.caveat import Caveat
 from labkit.tasks.reading.column_names import unit_of
 from labkit.tasks.reading.columns import Columns
 from labkit.tasks.reading.recorded import Seconds
@@ -15,6 +18,7 @@ from labkit.tasks.reading.values import DAY, EARLIEST, are_numbers, moments, par
 from labkit.tasks.units import UNITS
 
 LATEST = 4_102_444_800.0  # the year 2100, in seconds since 1970
+CLOCK_RANGES = ((100, 2400), (10_000, 240_000))  # from 1:00 to 24:00, as HHMM and as HHMMSS
 SHEET_1970 = 25_569  # in a spreadsheet's days
 SHEET_2100 = 73_051
 
@@ -70,6 +74,30 @@ class Times:
                 do="Export the tasks with their dates.",
             )
 
+    def clock_caveats(self, arrival: str) -> list[Caveat]:
+        """Return a warning if numbers that were read as seconds could all be times of day, such as 1450 for 14:50.
+
+        ``arrival`` is the column that the arrival times came from, or "".
+        """
+        used = [arrival, *self.columns.starts, *self.columns.ends]
+        names = self.filled(name for name in used if self.counted.get(name) == "")
+        if not names:
+            return []
+        numbers = np.concatenate([self.values[name] for name in names])
+        numbers = numbers[numbers >= 0]
+        if not _may_be_clocks(numbers):
+            return []
+        example = f"{numbers.max():.0f}"
+        clock = re.sub(r"\B(?=(\d\d)+$)", ":", example)
+        columns = listed([f"`{name}`" for name in names])
+        caveat = Caveat(
+            f"The numbers in {columns} were read as seconds, but {example} could also be the time of day {clock}.",
+            in_file="To be sure, write times of day with their dates, as in 2026-01-31 14:50.",
+            options=("unit=s",),
+            assumption=f"the numbers in {columns} are seconds",
+        )
+        return [caveat]
+
     def _add_days(self) -> None:
         """Add the date to each time of day. A start or an end that shares the arrival's date may be on the next day."""
         columns = self.columns
@@ -94,6 +122,15 @@ class Times:
             is_flag = name != names[0] and name in self.columns.ends and np.isin(seconds, (0, 1)).all()
             if dated or is_flag:
                 self.values[name] = np.full(self.count, np.nan)
+
+
+def _may_be_clocks(numbers: Seconds) -> bool:
+    """Return True if all numbers are valid as HHMM or as HHMMSS, and some have an hour."""
+    if not len(numbers) or (numbers % 1).any():
+        return False
+    if not any(first <= numbers.max() <= last for first, last in CLOCK_RANGES):
+        return False
+    return bool((numbers % 100 < 60).all() and (numbers // 100 % 100 < 60).all())
 
 
 def resolution(*columns: Seconds) -> float:
