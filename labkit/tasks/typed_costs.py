@@ -48,23 +48,17 @@ def parse_costs(text: str, seconds_per_dot: float = SECONDS_PER_DOT) -> list[flo
     return costs
 
 
-def parse_option(
-    name: str, text: str, seconds_per_dot: float, *, in_seconds: bool, whole: bool = True
-) -> float:
+def parse_option(name: str, text: str, seconds_per_dot: float, *, in_seconds: bool) -> float:
     """Return a duration that was typed for a workload's option, either ``in_seconds`` or in dots.
 
     Raises:
-        UsageError: If the text isn't a single duration, or doesn't amount to whole dots although ``whole`` is set.
+        UsageError: If the text isn't a single duration.
     """
     seconds = parse_duration(text, name)
     if in_seconds:
         return seconds
     value = _in_dots(text, seconds, seconds_per_dot, name)
-    if not whole:
-        return value
-    if not value.is_integer():
-        raise checks.refused(name, text, f"Use a multiple of one dot, which takes {seconds_per_dot:g} s.")
-    return int(value)
+    return int(value) if value.is_integer() else value
 
 
 def _durations(text: str, seconds_per_dot: float) -> Iterator[tuple[str, float, float]]:

@@ -25,6 +25,7 @@ from labkit.tasks.task import (
 from labkit.tasks.typed_costs import SECONDS_PER_DOT, looks_like_costs, parse_costs, parse_option
 from labkit.tasks.typed_durations import has_durations
 
+COST_DECIMALS = 9  # of a calculated cost, so that 0.1 + 0.2 is 0.3
 BURST_GAP = 10  # times the usual gap between two tasks: a longer one separates bursts
 
 
@@ -82,7 +83,7 @@ def _task_costing(cost: float, number: int, task_id: str) -> Task:
 
 
 @remembered
-def equal(count: int, cost: int = 1) -> list[Task]:
+def equal(count: int, cost: float = 1) -> list[Task]:
     """Return ``count`` tasks that each cost ``cost`` dots.
 
     Raises:
@@ -92,11 +93,11 @@ def equal(count: int, cost: int = 1) -> list[Task]:
         >>> [task.body for task in equal(2, cost=3)]
         [b'task 1 ...', b'task 2 ...']
     """
-    return workload([checks.whole("cost", cost, 0)] * _count(count))
+    return workload([_cost("cost", cost)] * _count(count))
 
 
 @remembered
-def growing(count: int, first: int = 1, step: int = 1) -> list[Task]:
+def growing(count: int, first: float = 1, step: float = 1) -> list[Task]:
     """Return ``count`` tasks whose costs start at ``first`` dots and grow by ``step`` dots each time.
 
     Raises:
@@ -106,16 +107,19 @@ def growing(count: int, first: int = 1, step: int = 1) -> list[Task]:
         >>> [task.cost for task in growing(3, first=1, step=2)]
         [1.0, 3.0, 5.0]
     """
-    first, step = checks.whole("first", first, 0), checks.whole("step", step)
-    if first + step * (_count(count) - 1) < 0:
+    first = _cost("first", first)
+    if not checks.is_number(step):
+        raise checks.refused("step", step, "Use a number of dots.")
+    costs = [round(first + step * index, COST_DECIMALS) for index in range(_count(count))]
+    if costs[-1] < 0:
         raise checks.refused(
             "step", step, f"Use a step that keeps the cost of all {count} tasks at 0 or above."
         )
-    return workload(first + step * index for index in range(count))
+    return workload(costs)
 
 
 @remembered
-def alternating(count: int, heavy: int = 5, light: int = 1) -> list[Task]:
+def alternating(count: int, heavy: float = 5, light: float = 1) -> list[Task]:
     """Return ``count`` tasks whose costs alternate between ``heavy`` and ``light`` dots, starting with ``heavy``.
 
     Raises:
@@ -125,15 +129,15 @@ def alternating(count: int, heavy: int = 5, light: int = 1) -> list[Task]:
         >>> [task.cost for task in alternating(4, heavy=20, light=5)]
         [20.0, 5.0, 20.0, 5.0]
     """
-    pair = checks.whole("heavy", heavy, 0), checks.whole("light", light, 0)
+    pair = _cost("heavy", heavy), _cost("light", light)
     return workload(pair[index % 2] for index in range(_count(count)))
 
 
 @remembered
-def random(count: int, seed: int, low: int = 1, high: int = 10) -> list[Task]:
+def random(count: int, seed: int, low: float = 1, high: float = 10) -> list[Task]:
     """Return ``count`` tasks with random costs from ``low`` to ``high`` dots, inclusive.
 
-    The same ``seed`` gives the same costs on every machine.
+    The same ``seed`` gives the same costs on every machine. They are whole numbers if both limits are.
 
     Raises:
         UsageError: If an argument is invalid.
@@ -142,15 +146,18 @@ def random(count: int, seed: int, low: int = 1, high: int = 10) -> list[Task]:
         >>> [task.cost for task in random(4, seed=1)]
         [3.0, 10.0, 2.0, 5.0]
     """
-    low, high = checks.whole("low", low, 0), checks.whole("high", high, 0)
+    low = _cost("low", low)
+    high = _cost("high", high)
     if low > high:
         raise checks.refused("low", low, f"Use a value no greater than high, which is {high}.")
     generator = Random(checks.whole("seed", seed))
-    return workload(generator.randint(low, high) for _ in range(_count(count)))
+    if low % 1 or high % 1:
+        return workload(round(generator.uniform(low, high), COST_DECIMALS) for _ in range(_count(count)))
+    return workload(generator.randint(int(low), int(high)) for _ in range(_count(count)))
 
 
 @remembered
-def bursts(count: int, size: int, pause: float, cost: int = 1) -> list[Task]:
+def bursts(count: int, size: int, pause: float, cost: float = 1) -> list[Task]:
     """Return tasks that are published in bursts.
 
     Args:
@@ -174,7 +181,7 @@ def bursts(count: int, size: int, pause: float, cost: int = 1) -> list[Task]:
 
 
 @remembered
-def steady(count: int, every: float, cost: int = 1) -> list[Task]:
+def steady(count: int, every: float, cost: float = 1) -> list[Task]:
     """Return tasks that are published one at a time, at a steady rate.
 
     Args:
@@ -206,6 +213,10 @@ def find_bursts(gaps: Sequence[float]) -> list[int]:
         return [0]
     shortest = max(min(pauses), median_low(pauses) / BURST_GAP)
     return [0, *(place for place, gap in enumerate(gaps, 1) if gap >= shortest)]
+
+
+def _cost(name: str, value: object) -> float:
+    return checks.number(name, value, most=MAX_COST, unit="dots")
 
 
 def _count(value: object) -> int:
@@ -346,7 +357,7 @@ def is_duration_option(name: str, text: str) -> bool:
 def option_value(name: str, text: str, seconds_per_dot: float) -> float:
     """Return the number or the duration that was typed for an option, in the option's own unit."""
     if is_duration_option(name, text):
-        return parse_option(name, text, seconds_per_dot, in_seconds=name in SECONDS, whole=name != "mean")
+        return parse_option(name, text, seconds_per_dot, in_seconds=name in SECONDS)
     try:
         if name == "utilization" and text.endswith("%"):
             return float(text[:-1]) / 100

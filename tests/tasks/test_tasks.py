@@ -295,7 +295,7 @@ def test_a_foreign_id_gets_a_short_label():
         (lambda: tasks.equal("3"), "count"),
         (lambda: tasks.equal(True), "count"),
         (lambda: tasks.equal(3, cost=-1), "cost"),
-        (lambda: tasks.equal(3, cost=1.5), "cost"),
+        (lambda: tasks.equal(3, cost="long"), "cost"),
         (lambda: tasks.growing(3, first=-1), "first"),
         (lambda: tasks.growing(3, first=1, step=-1), "step"),
         (lambda: tasks.alternating(3, heavy="5"), "heavy"),

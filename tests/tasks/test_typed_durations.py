@@ -50,7 +50,6 @@ def test_durations_are_read_as_people_type_them(text, seconds):
         ("2s, 2 days", "'2 days' is not a valid duration"),
         ("2s x 0", "asks for 0 tasks"),
         ("1s x 100001", "more than 100,000 tasks"),
-        ("equal:cost=250ms", "multiple of one dot"),
         ("equal:cost=2x1s", "single duration"),
         ("equal:count=2s", "count can't be '2s'"),
     ],
