@@ -108,7 +108,25 @@ def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     names = [f"“{name}”" for name in run_names(runs)]
     is_whole = all(course.queues for course in series)
     peaks = map(_peak_load if is_whole else _held_peak, runs, series)
-    return loads_peaks.of_runs(list(zip(names, peaks, strict=True)), is_whole)
+    visible = []
+    hidden = []
+    for name, run, peak in zip(names, runs, peaks, strict=True):
+        if _auto_ack_workers(run):
+            hidden.append(name)
+        else:
+            visible.append((name, peak))
+    # A title that names two runs makes no claim about the others.
+    if not hidden or len({peak.at_least for _, peak in visible} - {0}) > 1:
+        return loads_peaks.of_runs(visible, is_whole)
+    if not visible:
+        return "The API can't see the load of workers that use auto_ack"
+    where = f"with {hidden[0]}" if len(hidden) == 1 else f"in {len(hidden)} of the {len(runs)} runs"
+    return f"The API can't see the load {where}, because of auto_ack"
+
+
+def _auto_ack_workers(run: ChartInput) -> list[str]:
+    """Return the workers whose tasks RabbitMQ forgot as soon as it had delivered them."""
+    return [name for name, load in run.loads.final.items() if load.automatic]
 
 
 def acks_early(run: ChartInput) -> bool:
@@ -229,6 +247,8 @@ def _uneven_load(run: ChartInput, series: LoadSeries) -> str:
 
 
 def _highest_load(run: ChartInput, series: LoadSeries) -> str:
+    if hidden := _auto_ack_workers(run):
+        return f"The API can't see the load of {_names(run, hidden)}, because of auto_ack"
     peak = _peak_load(run, series)
     if peak.at_least and not series.worker_peak:
         return "No task was held long enough for the API to show it"

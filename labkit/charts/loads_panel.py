@@ -30,7 +30,7 @@ BRIEF = Style("brief tasks between reports", "none", "....", edge=OCHRE)
 TEXT_GAP = 0.06
 BRIEF_HEIGHT = 0.06
 OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
-MIN_THICKNESS = 0.05  # if one message is lower, areas start below the baseline, so that 1 doesn't look like 0
+MIN_THICKNESS = 0.03  # of any load above zero, so that 1 doesn't look like 0
 MIN_NUMBERED_STEP = 0.2  # narrower steps get a number only at the peak
 MIN_NUMBERED_PANEL = 3.0  # and so do narrower panels
 MIN_EXPLAINED = 0.3  # seconds; a shorter period is too narrow to show its dots
@@ -146,14 +146,15 @@ class LoadPanel:
 
     def _areas(self, band: Band, steps: Iterable[Step]) -> list[_Shape]:
         """Return a polygon for each stretch of steps above zero."""
-        base = self._y(band, 0) - max(MIN_THICKNESS - band.unit, 0) / self._scale.unit
+        base = self._y(band, 0)
         areas: list[_Shape] = []
         for start, end, value in (step for step in steps if step.value):
             if areas and areas[-1][-1][0] == start:
                 areas[-1].pop()
             else:
                 areas.append([(start, base)])
-            areas[-1] += [(start, self._y(band, value)), (end, self._y(band, value)), (end, base)]
+            top = max(self._y(band, value), base + MIN_THICKNESS / self._scale.unit)
+            areas[-1] += [(start, top), (end, top), (end, base)]
         return areas
 
     def _add_lines(self, lines: Sequence[_Shape], **style: Any) -> None:
@@ -218,7 +219,7 @@ class LoadPanel:
         """Write a step's value inside it, or else above it, wherever that crosses no line. False if neither works."""
         text = f"{step.value:,}"
         line = self._look.line
-        height = step.value * band.unit
+        height = max(step.value * band.unit, MIN_THICKNESS)
         fits = self._length(text) <= step.end - step.start
         middle = (step.start + step.end) / 2
         is_stack = bool(row.held) and any(curve.peak for curve in row.ready)

@@ -45,7 +45,7 @@ def of_workers(peak: Peak, is_whole: bool, where: str = "") -> str:
 def of_runs(peaks: Sequence[tuple[str, Peak]], is_whole: bool) -> str:
     """Return a title that compares the highest load of a worker in several runs, whose names are in quotation marks.
 
-    A run in which no worker is known to have held anything, as with automatic acknowledgement, has no say.
+    A run in which no worker is known to have held anything has no say.
     """
     known = [(name, peak) for name, peak in peaks if peak.at_least]
     overall = highest(peak for _, peak in peaks)

@@ -75,11 +75,24 @@ def test_of_50_workers_the_most_loaded_get_a_row_and_the_rest_are_added_up():
     assert drawn_at(panel, 2.5)[-2:] == [49, 49], "the sum doesn't tower over the workers"
 
 
-def test_one_message_is_visible_next_to_a_thousand():
+def test_one_message_is_visible_next_to_a_thousand_without_going_below_zero():
     (panel,) = charts.loads(sampled(Ada=[1000] * 6, Ben=[1] * 6)).axes
     (areas,) = [each for each in panel.collections if each.get_label() == "unacknowledged"]
-    assert drawn_at(panel, 3.5) == [0, 1000, 1]
-    assert min(path.get_extents(panel.transData).height for path in areas.get_paths()) >= 6
+    assert drawn_at(panel, 3.5)[:2] == [0, 1000]
+    bottoms = [path.get_extents().y0 for path in areas.get_paths()]
+    assert bottoms == pytest.approx([baselines(panel)["Ada"], baselines(panel)["Ben"]])
+    assert min(path.get_extents(panel.transData).height for path in areas.get_paths()) >= 3
+
+
+def test_a_title_gives_no_peak_for_a_load_that_the_api_cannot_see():
+    final = [Load("Ada", 20, automatic=20), Load("Ben", 1, 1)]
+    mixed = sampled(Ada=[0] * 6, Ben=[1] * 6, final=final)
+    assert "can't see the load of Ada" in charts.loads(mixed).title
+    for hidden in (mixed, automatic()):
+        assert (
+            "can't see the load with “auto”" in charts.loads({"auto": hidden, "fair": prefetch_one()}).title
+        )
+    assert "can't see" in charts.loads([automatic(), mixed]).title
 
 
 @settings(max_examples=150, derandomize=True, deadline=None)

@@ -177,6 +177,9 @@ TITLES = {
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,
     r"\S+ held up to (\d+) tasks? at a time": _is_limit,
     r".* highest load.* was (?:at least |between )?(\d+)(?: (?:or|and) (\d+))? tasks?": _is_highest,
+    r"The API can't see the load of .+, because of auto_ack": lambda record: any(
+        worker.automatic for worker in record.workers.values()
+    ),
     r"(.* received .*)": _are_totals,
     # These make no claim about the workers.
     r"The backlog stayed in the queue, which held at least \d+ tasks": lambda record: True,
