@@ -98,10 +98,12 @@ def _draw(results: Comparison, ideals: list[float | None], target: Target) -> Su
     columns = columns_of(results.verdict, ideals)
     verdict = verdict_text.text(results.verdict, "reader")
     sentence = f"{verdict} {describe_columns(results, columns)}"
-    chart = framed(results, results.headline, sentence, FROM_WORKERS, target)
+    chart = framed(results, verdict_text.title(results.verdict), sentence, FROM_WORKERS, target)
     if faults := " ".join(fault_sentences(results.results)):
         one_line_footnote(chart, faults, "The timeline shows when faults occurred during these runs.", INK)
     starred = results.winners if len(results.winners) < len(results) else []
+    # A star would recommend the label.
+    starred = [result for result in starred if not result.facts.conditions.caveats]
     return draw_columns(chart, results, columns, starred, results.baseline if len(results) > 1 else None)
 
 

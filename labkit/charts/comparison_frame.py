@@ -9,11 +9,12 @@ from typing import TypeAlias
 from labkit.base.words import plural
 from labkit.charts.chart import Chart
 from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, value_range
+from labkit.charts.colours import ALARM
 from labkit.charts.target import Surface, Target
 from labkit.charts.text_metrics import fit, names_in, shorten, width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.faults import JOIN
-from labkit.results.circumstances import about_text
+from labkit.results.circumstances import about_text, label_caveats, label_warning
 from labkit.results.comparison import Comparison, Result
 from labkit.results.phrases import one_line
 
@@ -21,6 +22,7 @@ COMPACT_SIZE = (8.75, 3.125)  # inches: 840 by 300 CSS pixels
 FROM_WORKERS = "the workers' own records"
 FROM_API = "RabbitMQ's management API"
 FROM_MODEL = "the lab's model of RabbitMQ"
+MAX_CAVEAT_LINES = 3
 
 # All in inches
 TEXT_LINE = 0.22  # the least room for a line of text
@@ -85,7 +87,20 @@ def framed(comparison: Comparison, title: str, sentence: str, source: str, targe
     room = chart.width - FOOTNOTE_MARGIN
     chart.footnote(next((note for note in notes if width_of(note) <= room), notes[0]))
     chart.caveat(time_scale(comparison).note)
+    note_caveats(chart, comparison.results)
     return chart
+
+
+def note_caveats(chart: Chart, results: Sequence[Result]) -> None:
+    """Say why labels may be untrue: at the start of the description, and in a footnote as far as there is room."""
+    caveats = " ".join(label_caveats(results))
+    if not caveats:
+        return
+    if not chart.sentence.startswith(caveats):
+        chart.sentence = f"{caveats} {chart.sentence}"
+    if chart.compact or len(fit(caveats, chart.width - FOOTNOTE_MARGIN)) > MAX_CAVEAT_LINES:
+        caveats = f"{label_warning(results)} The verdict says why."
+    chart.footnote(caveats, ALARM)
 
 
 def time_scale(comparison: Comparison) -> TimeScale:

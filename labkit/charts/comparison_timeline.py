@@ -35,6 +35,8 @@ from labkit.charts.timeline_rows import GROUND, lane_counts
 from labkit.charts.timeline_styles import CROSS, STYLES, style_of
 from labkit.charts.trouble_text import crash_word
 from labkit.ledger import Span
+from labkit.results import verdict_text
+from labkit.results.circumstances import label_warning
 from labkit.results.comparison import Comparison, Result
 from labkit.results.fault_records import FaultRecord
 from labkit.results.focus import class_name, class_of, key_of
@@ -140,8 +142,9 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
         chart = CallerAxes(target.axes, target.format.title)
         chart.require_own_rows(are_alike=False)
         chart.caveat(time_scale(comparison).note)
+        chart.caveat(label_warning(comparison.results))
     else:
-        chart = framed(comparison, comparison.headline, sentence, FROM_WORKERS, target)
+        chart = framed(comparison, verdict_text.title(comparison.verdict), sentence, FROM_WORKERS, target)
         chart.playable_runs = runs
     end = max(0.001, *(history.end for history in histories))
     if not target.compact:

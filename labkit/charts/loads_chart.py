@@ -22,6 +22,7 @@ from labkit.charts.target import AnyAxes, Surface, Target, render
 from labkit.charts.time_scale import TimeScale
 from labkit.loads import Loads
 from labkit.loads.series import LoadSeries
+from labkit.results.circumstances import label_caveats, label_warning
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import one_line
 
@@ -105,15 +106,15 @@ def _draw(runs: Runs | Comparison, given: list[ChartInput], target: Target) -> S
             return draw_totals(runs, why_no_curves(given, series), target)
         return _totals(given, series, target)
     sentence = _description(given, series)
+    title = _title(given, series)
     size = (COMPACT_WIDTH, COMPACT_MAX_HEIGHT)
     if isinstance(runs, Comparison):
-        sentence += f" Workload: {runs.title}."
+        title = f"{label_warning(runs.results)} {title}".lstrip()
+        sentence = " ".join([*label_caveats(runs.results), sentence, f"Workload: {runs.title}."])
         for result in runs.verdict.incomplete:
             sentence += f" “{one_line(result.name)}” is incomplete: {missing_label(result)}."
         size = COMPACT_SIZE
-    chart = LoadChart(
-        _title(given, series), sentence, compact=target.compact, compact_size=size, format=target.format
-    )
+    chart = LoadChart(title, sentence, compact=target.compact, compact_size=size, format=target.format)
     return chart.fill(given, series, headings_of(runs, given))
 
 

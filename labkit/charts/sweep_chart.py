@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
-from labkit.base.words import duration, listed, prefetch_limit
+from labkit.base.words import duration, listed, natural
 from labkit.charts.chart import WIDTH, Chart, Style
 from labkit.charts.colours import INK, NEUTRAL
+from labkit.charts.comparison_frame import note_caveats
 from labkit.charts.look import own_style
 from labkit.charts.time_scale import TimeScale
 from labkit.errors import UsageError
+from labkit.results.circumstances import label_caveats
 from labkit.results.comparison import Comparison, Result
 from labkit.results.measures import SWEEP_TIME, THROUGHPUT
 from labkit.results.verdict import Standing
 
 ROW_HEIGHT = 0.46  # inches
+NO_LIMIT = "no limit"
+POLLING = "polling"
 
 
 @own_style()
 def sweep(long: Comparison, tiny: Comparison) -> Chart:
     """Draw both sides of the prefetch trade-off, with one bar per prefetch count on each side.
+
+    Each bar is labeled with the prefetch count that the workers actually had, if the run recorded it.
 
     Args:
         long: A comparison on long, uneven tasks. The chart shows its total times, and a dashed line marks the
@@ -39,8 +45,13 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
     title = f"{long_clause.capitalize()}; {_clause('tiny tasks', tiny_standing, len(names))}"
     if all(_all_tie(standing, len(names)) for standing in (long_standing, tiny_standing)):
         title = "The prefetch count made no difference"
+    if len(set(names)) == 1:
+        title = f"Every run used {_in_words(names[0])}, so there is nothing to compare"
+    if label_caveats([*long, *tiny]):
+        title = f"The workers may not have had the requested settings. {title}"
     chart = Chart(title, _sentence(long, tiny))
     chart.caveat(TimeScale(result.facts for result in [*long, *tiny]).note)
+    note_caveats(chart, long.results if label_caveats(long.results) else tiny.results)
     left, right = chart.panels(1, 2)
     ideal = long[0].bound
     for panel, heading, values, labels, results, standing in (
@@ -64,12 +75,30 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
 
 
 def _prefetch(result: Result) -> str:
-    prefetch = result.settings["prefetch"]
-    return "no limit" if prefetch is None else f"{prefetch}"
+    """Return the prefetch count in force, such as "1", or "1/10" if the consumers differed."""
+    limits = set()
+    for setup in result.run.team:
+        subscription = setup.subscription
+        if subscription is None:
+            continue
+        if subscription.polls:
+            limits.add(POLLING)
+        elif setup.ack == "automatic":
+            # RabbitMQ only limits unacknowledged messages.
+            limits.add(NO_LIMIT)
+        else:
+            limits.update(
+                str(count or NO_LIMIT) for count in subscription.prefetches or [subscription.prefetch]
+            )
+    return "/".join(sorted(limits, key=natural)) or str(result.settings["prefetch"] or NO_LIMIT)
+
+
+def _in_words(prefetch: str) -> str:
+    return {NO_LIMIT: "no prefetch limit", POLLING: POLLING}.get(prefetch, f"prefetch {prefetch}")
 
 
 def _setting(result: Result) -> str:
-    setting = prefetch_limit(result.settings["prefetch"])
+    setting = _in_words(_prefetch(result))
     return setting if result.complete else f"{setting} (unfinished)"
 
 
@@ -94,11 +123,10 @@ def _clause(tasks: str, standing: Standing, count: int) -> str:
         return f"{tasks} are about equally fast with any prefetch count"
     if not standing.leaders or len(standing.leaders) == count:
         return f"the lab can't tell what suits {tasks}"
-    limits = [result.settings["prefetch"] for result in standing.leaders]
-    numbers = [f"{limit}" for limit in sorted(set(limits) - {None})]
+    limits = set(map(_prefetch, standing.leaders))
+    numbers = sorted(limits - {NO_LIMIT, POLLING}, key=natural)
     parts = [f"prefetch {listed(numbers, 'or')}"] if numbers else []
-    if None in limits:
-        parts.append("no limit")
+    parts += sorted(limits & {NO_LIMIT, POLLING})
     return f"{tasks} are fastest with {listed(parts, 'or')}"
 
 

@@ -37,17 +37,14 @@ def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:
 
 def print_results(comparison: Comparison, *, details: bool = False) -> None:
     """Print the verdict and its key rows; with ``details``, the whole table and the meaning of each row."""
-    from labkit.results.comparison_summary import explanation, summary_table
+    from labkit.results.comparison_summary import summary
 
     width = shutil.get_terminal_size().columns
     if not details:
-        verdict = [wrapped(f"{comparison.headline}."), wrapped(explanation(comparison))]
-        say("\n" + "\n\n".join(filter(None, [*verdict, summary_table(comparison, width)])))
+        say(f"\n{summary(comparison, width)}")
         say_wrapped("Add --details to see every measure and what it means.")
         return
-    table = comparison.table(width)
-    say(f"\n{table.removesuffix(comparison.text).rstrip()}\n")
-    say_wrapped(comparison.text)
+    say(f"\n{comparison.table(width)}")
     say("\nWhat the rows mean:")
     for heading, meaning in comparison.meanings.items():
         say_wrapped(f"  {heading}: {meaning}", indent=4)

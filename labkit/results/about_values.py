@@ -29,6 +29,13 @@ def as_text(value: object) -> str:
     return one_line(value) if isinstance(value, str) else ""
 
 
+def as_sentences(value: object) -> tuple[str, ...]:
+    """Return the strings in a list, or a single string, each once and ending with a period."""
+    items = value if isinstance(value, list | tuple) else [value]
+    texts = [as_text(item).rstrip(".!? ") for item in items]
+    return tuple(dict.fromkeys(f"{text}." for text in texts if text))
+
+
 def as_positive(value: object) -> float:
     """Return the value if it is a positive number, or else 0."""
     return max(0.0, value) if is_number(value) else 0.0

@@ -45,10 +45,26 @@ def about_text(results: Sequence[Result], field: str) -> str:
     return next(filter(None, (getattr(result.facts.conditions, field) for result in results)), "")
 
 
+def label_caveats(results: Sequence[Result]) -> list[str]:
+    """Return the sentences that say why a label may not describe what ran, each once."""
+    return list(dict.fromkeys(caveat for result in results for caveat in result.facts.conditions.caveats))
+
+
+def label_warning(results: Sequence[Result]) -> str:
+    """Return one short sentence that stands for the ``label_caveats`` in a chart, or "" if there are none."""
+    affected = [result for result in results if result.facts.conditions.caveats]
+    if not affected:
+        return ""
+    subject = names(affected) if len(affected) == 1 else f"{len(affected)} strategies"
+    return f"{subject} may not have run as labeled."
+
+
 def sentences(verdict: Verdict, audience: Audience) -> Iterator[str]:
     """Yield the circumstances of a comparison, a sentence each."""
     results = verdict.results
-    yield from _seeds(verdict, audience)
+    caveats = label_caveats(results)
+    if not caveats:
+        yield from _seeds(verdict, audience)
     if shedding := [result for result in results if result.sheds_load]:
         yield f"The times for {names(shedding)} cover only the tasks that were done."
     if _may_be_timing(results):
@@ -65,7 +81,9 @@ def sentences(verdict: Verdict, audience: Audience) -> Iterator[str]:
     notes = [about_text(results, "in_turn")] if len(results) > 1 else []
     notes += [note for result in results for note in result.facts.conditions.notes]
     for note in filter(None, dict.fromkeys(notes)):
-        yield note if note.endswith((".", "!", "?")) else f"{note}."
+        sentence = note if note.endswith((".", "!", "?")) else f"{note}."
+        if sentence not in caveats:
+            yield sentence
 
 
 def close_rivals(verdict: Verdict) -> list[Result]:
@@ -96,7 +114,8 @@ def _may_be_timing(results: Sequence[Result]) -> bool:
 def _seeds(verdict: Verdict, audience: Audience) -> Iterator[str]:
     """Yield how to find out whether a close result of random runs is real."""
     is_tie = len(verdict.winners) > 1 and is_random(verdict.winners)
-    how = " with --seeds 10 or labkit.compare.study(..., seeds=10)" if audience == "programmer" else ""
+    can_study = audience == "programmer" and not about_text(verdict.results, "command")
+    how = " with --seeds 10 or labkit.compare.study(..., seeds=10)" if can_study else ""
     if close_rivals(verdict):
         yield f"To rule out chance, try several seeds{how}."
     elif is_tie:

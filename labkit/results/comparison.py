@@ -5,7 +5,7 @@ from __future__ import annotations
 import csv
 import html
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -15,7 +15,7 @@ from labkit.base import checks
 from labkit.base.frames import TEXT, data_frame, stacked
 from labkit.base.words import called, csv_text, numbered_twins, plural, some
 from labkit.results import comparison_folder, comparison_records, comparison_table, task_frames, verdict_text
-from labkit.results.circumstances import about_text
+from labkit.results.circumstances import about_text, label_caveats
 from labkit.results.phrases import one_line
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result as Result
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from pandas import DataFrame
 
 WIDTH = 80  # characters of a table in a terminal; further strategies get another table below it
+MIN_TEXT_WIDTH = 20  # characters of the verdict in a line
 NAME_WIDTH = 13  # characters of a strategy's name in a line; four strategies then fit a terminal
 
 
@@ -34,7 +35,7 @@ class Comparison:
     """The results of running several strategies on the same workload.
 
     ``Lab.compare`` returns one. Iterate over it to get each strategy's ``Result``, or look a result up by index or by
-    the strategy's name. Printing a comparison, or displaying it in a notebook, shows a table and the verdict. The
+    the strategy's name. Printing a comparison, or displaying it in a notebook, shows the verdict and a table. The
     manual's page on verdicts defines the measures and the rules for winners, trade-offs and ties.
 
     Attributes:
@@ -120,7 +121,10 @@ class Comparison:
 
     @property
     def headline(self) -> str:
-        """The main finding, without a final period, so that you can use it as a title."""
+        """The main finding, without a final period, so that you can use it as a title.
+
+        If a strategy may not have run as its label says, the sentences that say so come first.
+        """
         return verdict_text.headline(self.verdict)
 
     @property
@@ -142,10 +146,6 @@ class Comparison:
         """The rows of the table, with the measures that decide the comparison near the top."""
         return comparison_table.rows(self.verdict)
 
-    @property
-    def _corner(self) -> str:
-        return "Strategy (simulated)" if self.simulated else "Strategy"
-
     def __iter__(self) -> Iterator[Result]:
         return iter(self.results)
 
@@ -163,26 +163,13 @@ class Comparison:
         raise KeyError(f"There is no strategy named {which!r}. This comparison has {names or 'none'}.")
 
     def table(self, width: int = WIDTH) -> str:
-        """Return the table and the verdict as plain text.
+        """Return the headline, the rest of the verdict, and the table as plain text.
 
         Args:
-            width: The maximum width of the table, in characters. Strategies that don't fit continue in another table
-                below it. Every table has at least one strategy, even if that makes it wider.
+            width: The maximum width of a line, in characters. Strategies that don't fit continue in another table
+                below the first. Every table has at least one strategy, even if that makes it wider.
         """
-        rows = self.rows
-        heads = [self._corner, *(row.heading for row in rows)]
-        tables: list[str] = []
-        columns: list[list[str]] = []  # of the last table
-        for position, result in enumerate(self.results):
-            name = "\n".join(textwrap.wrap(one_line(result.name), NAME_WIDTH, break_on_hyphens=False))
-            columns.append([name, *(row.texts[position] for row in rows)])
-            table = _table([heads, *columns])
-            if len(columns) > 1 and max(map(len, table.splitlines())) > width:
-                columns = columns[-1:]
-                tables.append(_table([heads, *columns]))
-            else:
-                tables[-1:] = [table]
-        return "\n\n".join([*tables, self.text])
+        return plain_text(self, self.text, self.rows, width)
 
     def __str__(self) -> str:
         return self.table()
@@ -197,15 +184,18 @@ class Comparison:
     def _repr_html_(self) -> str:
         rows = [[f"<b>{html.escape(row.heading)}</b>", *map(html.escape, row.texts)] for row in self.rows]
         cell = "padding:.2em .6em; vertical-align:bottom; white-space:nowrap; text-align:"
-        heads, css = [self._corner, *(one.name for one in self.results)], (f"{cell}left", f"{cell}right")
+        heads, css = [_corner(self), *(one.name for one in self.results)], (f"{cell}left", f"{cell}right")
         table = html_table(rows, heads, css="font-size:1em; margin:.3em 0", cell_css=css)
         meanings = "".join(
             f"<div><b>{html.escape(head)}</b>: {html.escape(text)}</div>"
             for head, text in self.meanings.items()
         )
-        return (
-            f'<div style="overflow-x:auto; font-size:1.05em">{table}'
+        verdict = (
             f'<div style="margin:.3em 0; font-size:1.3em; line-height:1.35">{html.escape(self.text)}</div>'
+        )
+        content = verdict + table if label_caveats(self.results) else table + verdict
+        return (
+            f'<div style="overflow-x:auto; font-size:1.05em">{content}'
             '<details><summary style="cursor:pointer; opacity:.8">What the rows mean</summary>'
             f"{meanings}</details></div>"
         )
@@ -255,6 +245,30 @@ class Comparison:
             for result in self.results:
                 writer.writerow(_csv_cell(column(result)) for column in columns.values())
         return path
+
+
+def plain_text(comparison: Comparison, verdict: str, rows: Sequence[comparison_table.Row], width: int) -> str:
+    """Return the headline, the rest of this ``verdict``, and a table of these rows, ``width`` characters wide."""
+    headline = f"{comparison.headline}."
+    paragraphs = [headline, verdict.removeprefix(headline).strip()]
+    wrapper = textwrap.TextWrapper(max(width, MIN_TEXT_WIDTH), break_on_hyphens=False)
+    heads = [_corner(comparison), *(row.heading for row in rows)]
+    tables: list[str] = []
+    columns: list[list[str]] = []  # of the last table
+    for position, result in enumerate(comparison):
+        name = "\n".join(textwrap.wrap(one_line(result.name), NAME_WIDTH, break_on_hyphens=False))
+        columns.append([name, *(row.texts[position] for row in rows)])
+        table = _table([heads, *columns])
+        if len(columns) > 1 and max(map(len, table.splitlines())) > width:
+            columns = columns[-1:]
+            tables.append(_table([heads, *columns]))
+        else:
+            tables[-1:] = [table]
+    return "\n\n".join([*map(wrapper.fill, filter(None, paragraphs)), *tables])
+
+
+def _corner(comparison: Comparison) -> str:
+    return "Strategy (simulated)" if comparison.simulated else "Strategy"
 
 
 def _csv_cell(value: float | str | None) -> float | str:

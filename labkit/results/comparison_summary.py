@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import product
 
 from labkit.results import circumstances
-from labkit.results.comparison import Comparison
-from labkit.results.comparison_table import Row
+from labkit.results.comparison import Comparison, plain_text
+from labkit.results.comparison_table import Row, other_differences
 from labkit.results.measures import TOTAL_TIME, largest_cost
 from labkit.results.verdict import Verdict
 
@@ -26,28 +26,25 @@ def explanation(comparison: Comparison) -> str:
     return text.strip()
 
 
-def summary_table(comparison: Comparison, width: int) -> str:
-    """Return the table with only its key rows."""
-    shortened = _KeyRows(comparison.results)
-    return shortened.table(width).removesuffix(shortened.text).rstrip()
+def summary(comparison: Comparison, width: int) -> str:
+    """Return the headline, its explanation and the key rows of the table, in lines of ``width`` characters."""
+    return plain_text(comparison, explanation(comparison), _key_rows(comparison), width)
 
 
-class _KeyRows(Comparison):
-    @property
-    def rows(self) -> list[Row]:
-        """The rows that decide the comparison, the total time, and any rows that show harm."""
-        headings = _deciding_headings(self.verdict)
-        return [
-            row
-            for row in super().rows
-            if (row.heading in headings and any(value is not None for value in row.values))
-            or (row.heading in NOTABLE_ROWS and any(row.values))
-        ]
+def _key_rows(comparison: Comparison) -> list[Row]:
+    """Return the rows that decide the comparison, the total time, and any rows that show harm."""
+    headings = _deciding_headings(comparison.verdict)
+    return [
+        row
+        for row in comparison.rows
+        if (row.heading in headings and any(value is not None for value in row.values))
+        or (row.heading in NOTABLE_ROWS and any(row.values))
+    ]
 
 
 def _deciding_headings(verdict: Verdict) -> set[str]:
     timings = [measure for measure in verdict.measures if measure.quantity != "count"]
-    measures = [verdict.deciding, TOTAL_TIME, *timings]
+    measures = [verdict.deciding, TOTAL_TIME, *timings, *other_differences(verdict)]
     if verdict.trade_off is not None:
         measures += [verdict.trade_off.gain, verdict.trade_off.cost]
     if verdict.doubt is not None:

@@ -9,12 +9,14 @@ from statistics import median
 from typing import NamedTuple
 
 from labkit.base.words import duration, natural
-from labkit.results.focus import Group, class_name, class_of
+from labkit.results.focus import Group, class_name, class_of, groups_of, plausible_focuses, requested_focus
 from labkit.results.measures import (
     BURST_TIME,
     FINISH_TIE_BREAKERS,
     LONGEST_WAIT,
+    OUT_OF_ORDER,
     Measure,
+    measures_of,
     task_measure,
 )
 from labkit.results.phrases import time_range
@@ -25,6 +27,7 @@ MISSING = "–"
 MAX_CLASS_ROWS = 4  # with more classes, the table contrasts one class with all others
 MAX_WORKERS_LISTED = 5
 RATE_UNITS = {"second": ("s", 1), "minute": ("min", 60), "hour": ("h", 3600)}  # symbols and seconds
+OVERALL_WAITS = (task_measure("median", "wait"), task_measure("p95", "wait"))
 Column = Callable[[Result], float | None]
 
 
@@ -68,8 +71,30 @@ def rows(verdict: Verdict) -> list[Row]:
     return table
 
 
+def other_differences(verdict: Verdict) -> list[Measure]:
+    """Return the measures of other goals on which the strategies differ, if the lab only guessed the goal."""
+    results = verdict.results
+    if len(verdict.complete) < 2 or requested_focus(results) == verdict.focus:
+        return []
+    deciding = {measure.heading for measure in verdict.measures}
+    differences = []
+    for focus in plausible_focuses(results):
+        for measure in measures_of(results, focus, groups_of(results, focus)):
+            if measure.heading not in deciding and _differs(verdict, measure):
+                differences.append(measure)
+    return differences
+
+
+def _differs(verdict: Verdict, measure: Measure) -> bool:
+    """Return True if the strategies have different counts, or times that differ by more than noise."""
+    if measure.quantity == "count":
+        return len(set(map(measure.value, verdict.complete))) > 1
+    return any(measure.seems_to_beat(*pair) for pair in product(verdict.complete, repeat=2))
+
+
 def _metrics(verdict: Verdict) -> Iterator[_Metric]:
     results = verdict.results
+    differences = other_differences(verdict)
     yield _Metric(
         "Done",
         lambda result: result.done,
@@ -89,7 +114,7 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             lambda result: result.facts.counts.handed_over,
             "tasks that left their queue without the lab ever seeing a worker process them",
         )
-    if verdict.focus == "order":
+    if verdict.focus == "order" or OUT_OF_ORDER in differences:
         yield _Metric(
             "Out of order",
             lambda result: result.out_of_order if result.complete else None,
@@ -101,7 +126,10 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         yield _times(
             task_measure("mean", "wait", group), "the average time from publishing until a task started"
         )
-    if BURST_TIME in verdict.measures:
+    for measure in differences:
+        if measure.group is not None:
+            yield _times(measure, f"{measure.noun}, which would count with another focus")
+    if BURST_TIME in [*verdict.measures, *differences]:
         yield _Metric(
             "Time per burst",
             lambda result: median(result.bursts) if result.bursts and result.complete else None,
@@ -124,7 +152,8 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             lambda result: f"{(result.bound_ratio or 1) - 1:.0%}",
             "how much longer the run took than the calculated minimum, which no schedule can beat",
         )
-    if not verdict.groups:
+    is_guess = requested_focus(results) != verdict.focus
+    if not verdict.groups or (is_guess and any(_differs(verdict, wait) for wait in OVERALL_WAITS)):
         yield from _wait_pair(None)
     yield _times(LONGEST_WAIT, "the longest time from publishing a task until a worker started it")
     p95, mean, longest = FINISH_TIE_BREAKERS

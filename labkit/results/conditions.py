@@ -9,7 +9,7 @@ from typing import Any
 
 from labkit.base.words import natural
 from labkit.ledger import WorkerSetup
-from labkit.results.about_values import as_list, as_mapping, as_numbers, as_positive, as_text
+from labkit.results.about_values import as_list, as_mapping, as_numbers, as_positive, as_sentences, as_text
 from labkit.results.team import complete_team
 
 
@@ -36,6 +36,8 @@ class Conditions:
         team: The record of each worker, in the order in which they joined.
         is_random: True if the tasks were drawn at random, or if the producer chose their queues, which involves chance.
         program_notes: Sentences about the run's programs, for its explanation.
+        caveats: Sentences that say why the strategy's label may not describe what ran.
+        command: The command that started the workers, or "".
     """
 
     title: str
@@ -55,6 +57,8 @@ class Conditions:
     team: tuple[WorkerSetup, ...]
     is_random: bool = False
     program_notes: tuple[str, ...] = ()
+    caveats: tuple[str, ...] = ()
+    command: str = ""
 
     @classmethod
     def from_about(
@@ -78,6 +82,8 @@ class Conditions:
             in_turn=as_text(about.get("in_turn")),
             notes=tuple(filter(None, map(as_text, as_list(about.get("notes"))))),
             program_notes=tuple(filter(None, map(as_text, as_list(about.get("program_notes"))))),
+            caveats=as_sentences(about.get("caveats")),
+            command=as_text(about.get("command")),
             strategy=as_mapping(about.get("strategy")),
             queue_arguments=queue_arguments,
             is_baseline=about.get("baseline") is True,

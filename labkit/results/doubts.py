@@ -141,6 +141,12 @@ def _workload(result: Result) -> tuple[float, ...]:
 
 
 def _are_twins(result: Result, other: Result) -> bool:
+    """Return True if the record shows that both runs were set up alike."""
+    # A user's class, which is saved with its module, can depend on values that no record has.
+    if "." in str(result.settings.get("class", "")):
+        return False
+    if result.facts.conditions.caveats or other.facts.conditions.caveats:
+        return False
     return bool(result.settings) and _setup(result) == _setup(other)
 
 
@@ -149,6 +155,8 @@ def _setup(result: Result) -> tuple[object, ...]:
     settings = {name: value for name, value in result.settings.items() if name not in ("name", "label")}
     return (
         settings,
+        result.run.about.get("command") or "",
+        {setup.kind for setup in conditions.team},
         conditions.speeds,
         conditions.latency,
         conditions.seconds_per_dot,

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from operator import attrgetter
-from statistics import fmean
+from statistics import fmean, variance
 
 from labkit.base.words import called
 from labkit.results.facts import RunFacts
@@ -17,6 +18,8 @@ from labkit.tasks import Task
 
 FLOOD_SHARE = 0.5  # of all tasks or of all work: the busiest customers flood the queue if they have more
 FLOOD_FACTOR = 2  # times as much as each other customer has, on average
+FLOOD_DEVIATIONS = 4  # standard deviations by which a flood is more uneven than random keys are
+MIN_TASKS_FOR_TEST = 20
 BUSY_CUSTOMER_SHARE = 1 / 3  # of the largest backlog: a customer with at least this is one of the busiest
 MAX_CLASS_LENGTH = 20  # characters
 class_of: Callable[[Task], str] = attrgetter("task_class")
@@ -49,21 +52,12 @@ def focus_of(results: Sequence[Result]) -> str:
     """Return "time", "finish", "class", "key", "order" or "safety": what the runs ask for, if it applies.
 
     Otherwise, the first match decides: "safety" if a worker crashed or the workers lost the broker, "class" if there
-    are several classes, "key" if a key repeats and the busiest customers flood the queue, "order" if a key repeats, and
-    finally "time". The focus is "finish" only on request.
+    are several classes, "key" if a key repeats and the busiest customers flood the queue, "order" if one of several
+    keys repeats, and finally "time". The focus is "finish" only on request.
     """
     if not results:
         return "time"
-    facts = fullest(results)
-    keys = grouped(facts.tasks, key_of)
-    possible = {
-        "time": True,
-        "finish": True,
-        "safety": True,
-        "class": len(grouped(facts.tasks, class_of)) > 1,
-        "key": len(keys) > 1,
-        "order": any(key and len(tasks) > 1 for key, tasks in keys.items()),
-    }
+    possible = _possible_focuses(fullest(results))
     requested = requested_focus(results)
     if possible.get(requested):
         return requested
@@ -71,11 +65,29 @@ def focus_of(results: Sequence[Result]) -> str:
         fault.kind in ("crash", OUTAGE, DISCONNECTION) for result in results for fault in result.facts.faults
     ):
         return "safety"
-    if possible["class"]:
-        return "class"
-    if not possible["order"]:
-        return "time"
-    return "key" if possible["key"] and _is_flooded(facts) else "order"
+    guess = plausible_focuses(results)[0]
+    # A key that all tasks share is usually just a constant column of an export.
+    return "time" if guess == "order" and not possible["key"] else guess
+
+
+def plausible_focuses(results: Sequence[Result]) -> list[str]:
+    """Return what someone with these tasks may care about, the most likely focus first."""
+    facts = fullest(results)
+    possible = _possible_focuses(facts)
+    possible["key"] = possible["key"] and possible["order"] and _is_flooded(facts)
+    return [focus for focus in ("class", "key", "order", "time") if possible[focus]]
+
+
+def _possible_focuses(facts: RunFacts) -> dict[str, bool]:
+    keys = grouped(facts.tasks, key_of)
+    return {
+        "time": True,
+        "finish": True,
+        "safety": True,
+        "class": len(grouped(facts.tasks, class_of)) > 1,
+        "key": len(keys) > 1,
+        "order": any(key and len(tasks) > 1 for key, tasks in keys.items()),
+    }
 
 
 def class_groups(results: Sequence[Result]) -> list[Group]:
@@ -152,13 +164,28 @@ def _own_wait(facts: RunFacts, tasks: Sequence[Task]) -> float:
 def _is_flooded(facts: RunFacts) -> bool:
     """Return True if the busiest customers have most of the tasks or of the work, and far more than the others."""
     busiest = _busiest_keys(facts)
-    others = len(set(map(key_of, facts.tasks))) - len(busiest)
-    task_ids = facts.task_ids(key_of, busiest)
-    work = sum(facts.work[task_id] for task_id in task_ids)
-    return any(
-        own > FLOOD_SHARE * total and own / len(busiest) >= FLOOD_FACTOR * (total - own) / others
-        for own, total in ((len(task_ids), len(facts.tasks)), (work, sum(facts.work.values())))
-    )
+    keys = grouped(facts.tasks, key_of)
+    for weights in (dict.fromkeys(facts.work, 1.0), facts.work):
+        loads = {key: sum(weights[task.id] for task in tasks) for key, tasks in keys.items()}
+        total = sum(loads.values())
+        own = sum(loads[key] for key in busiest)
+        usual = (total - own) / (len(keys) - len(busiest))
+        is_most = own > FLOOD_SHARE * total and own / len(busiest) >= FLOOD_FACTOR * usual
+        if is_most and not _may_be_random(list(loads.values()), list(weights.values())):
+            return True
+    return False
+
+
+def _may_be_random(loads: Sequence[float], weights: Sequence[float]) -> bool:
+    """Return True if dealing tasks of these weights to the keys at random could give such uneven loads.
+
+    This is a chi-squared test. A workload that is too small for it is taken at face value.
+    """
+    if len(weights) < MIN_TASKS_FOR_TEST:
+        return False
+    variance_by_chance = sum(weight**2 for weight in weights) / len(loads)
+    margin = FLOOD_DEVIATIONS * math.sqrt(2 / (len(loads) - 1))
+    return variance(loads) <= variance_by_chance * (1 + margin)
 
 
 def fullest(results: Sequence[Result]) -> RunFacts:

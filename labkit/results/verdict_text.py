@@ -23,10 +23,20 @@ LARGE_GAP = 1.25  # the ratio between two times from which a title mentions them
 MAY_BE_CHANCE = "; the difference may be chance"
 CANNOT_TELL = "the lab can't tell which strategy is better"
 NOTHING_LOST = "Nothing was lost. "
+NOT_THE_SETTINGS = "This result reflects what actually ran, so don't use it to judge the labeled settings."
 
 
 def headline(verdict: Verdict) -> str:
-    """Return the main finding, after any outage and without a final period, so that it can be a title."""
+    """Return the main finding, after any caveats about the labels and any outage, and without a final period."""
+    return " ".join([*circumstances.label_caveats(verdict.results), _main_finding(verdict)])
+
+
+def title(verdict: Verdict) -> str:
+    """Return the headline for a chart, which has room for only a short form of the caveats."""
+    return f"{circumstances.label_warning(verdict.results)} {_main_finding(verdict)}".lstrip()
+
+
+def _main_finding(verdict: Verdict) -> str:
     return _labeled(verdict, next(_findings(verdict)))
 
 
@@ -36,7 +46,10 @@ def text(verdict: Verdict, audience: Audience = "programmer") -> str:
     if any(result.total for result in verdict.results):
         sentences[1:1] = circumstances.outage_sentences(verdict.results)
         sentences += circumstances.sentences(verdict, audience)
-    return _labeled(verdict, " ".join(sentences))
+    caveats = circumstances.label_caveats(verdict.results)
+    if caveats:
+        sentences.insert(1, NOT_THE_SETTINGS)
+    return " ".join([*caveats, _labeled(verdict, " ".join(sentences))])
 
 
 def _labeled(verdict: Verdict, text: str) -> str:
@@ -235,17 +248,17 @@ def _win(verdict: Verdict) -> Iterator[str]:
 def _win_against(verdict: Verdict, measure: Measure, best: Result, loser: Result) -> Iterator[str]:
     winners = verdict.winners
     subject = names(winners) if len(winners) <= MAX_IN_HEADLINE else f"{len(winners)} strategies"
-    about = "about " if len(winners) > 1 else ""
+    value = _shared_value(measure, winners)
     if measure is DUPLICATES:
         finding = f"{subject} did best, with {'fewer' if best.done_twice else 'no'} duplicates"
     elif measure is TOTAL_TIME:
-        place = "tied for first at about" if len(winners) > 1 else "finished first, in"
+        place = "tied for first, taking" if len(winners) > 1 else "finished first, in"
         # A strategy that was slightly faster may have lost on another measure.
         if min(map(measure.value, verdict.complete)) < min(map(measure.value, winners)):
-            place = f"did best overall, taking {about}".rstrip()
-        finding = f"{subject} {place} {measure.text(best)}; {quoted(loser.name)} {measure.clause(loser)}"
+            place = "did best overall, taking"
+        finding = f"{subject} {place} {value}; {quoted(loser.name)} {measure.clause(loser)}"
     else:
-        finding = f"{subject} {_gain(verdict, measure, best, loser, about)}"
+        finding = f"{subject} {_gain(verdict, measure, best, loser, value)}"
     if close := circumstances.close_rivals(verdict):
         finding += MAY_BE_CHANCE if loser.is_among(close) else f"; the lead over {names(close)} may be chance"
     if verdict.incomplete:
@@ -261,14 +274,15 @@ def _win_against(verdict: Verdict, measure: Measure, best: Result, loser: Result
     yield _others(verdict, measure, best, [*winners, loser])
 
 
-def _gain(verdict: Verdict, measure: Measure, better: Result, worse: Result, about: str = "") -> str:
+def _gain(verdict: Verdict, measure: Measure, better: Result, worse: Result, value: str = "") -> str:
     """Return how one strategy did better than another. Only the baseline's value is ever the one that was "cut"."""
     if isinstance(measure, Count):
         return f"{measure.clause(better)}, while {quoted(worse.name)} {measure.clause(worse)}"
+    value = value or measure.text(better)
     before = f"{measure.text(worse)} with {quoted(worse.name)}"
     if worse is verdict.baseline:
-        return f"cut {measure.noun} from {before} to {about}{measure.text(better)}"
-    return f"kept {measure.noun} to {about}{measure.text(better)}, versus {before}"
+        return f"cut {measure.noun} from {before} to {value}"
+    return f"kept {measure.noun} to {value}, versus {before}"
 
 
 def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
@@ -320,7 +334,8 @@ def _tie(verdict: Verdict) -> Iterator[str]:
         yield f"It's a tie: {'nothing was lost, and ' if _is_reassuring(verdict) else ''}{alike}"
     if measure is not TOTAL_TIME:
         yield f"{_all_alike(TOTAL_TIME, verdict.complete, 'They')} overall"
-    if not verdict.incomplete:
+    # Strategies that didn't run as labeled may tie only because they ran alike.
+    if not verdict.incomplete and not circumstances.label_caveats(verdict.results):
         yield timing_causes.of_tie(verdict.baseline_first(verdict.complete))
 
 
@@ -354,7 +369,7 @@ def _doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
         if len(results) == len(verdict.results)
         else f"Between {names(results)}, {finding}"
     )
-    values = listed([f"{measure.text(result)} with {quoted(result.name)}" for result in results])
+    values = _named_values(measure, results)
     if reason == "chance":
         yield f"{capitalized(measure.noun)} was {values}"
         yield "Try more tasks, or several rounds with repeat"
@@ -420,6 +435,8 @@ def _cost(verdict: Verdict, best: Result, reference: Result, stated: Measure | N
     cost = largest_cost(best, reference, verdict.groups)
     if cost is None or (stated is not None and cost.noun == stated.noun):
         return ""
+    if circumstances.label_caveats([best, reference]):
+        return f"However, {cost.noun} was {_named_values(cost, [best, reference])}"
     return (
         f"Going from {quoted(reference.name)} to {quoted(best.name)} came at a cost: {cost.noun} rose from"
         f" {cost.text(reference)} to {cost.text(best)}"
@@ -431,14 +448,32 @@ def _all_tie(measure: Measure, results: Sequence[Result]) -> bool:
 
 
 def _all_alike(measure: Measure, results: Sequence[Result], everyone: str) -> str:
-    """Return a clause saying that these results tie on a measure."""
-    typical = sorted(results, key=measure.value)[(len(results) - 1) // 2]
+    """Return a clause with the values of results that tie on a measure: both of two, or else their range."""
+    if len(results) == len(set(map(measure.text, results))) == 2:
+        if measure is TOTAL_TIME or isinstance(measure, Count):
+            return listed([f"{quoted(result.name)} {measure.clause(result)}" for result in results])
+        return f"{measure.noun} was {_named_values(measure, results)}"
+    value = _shared_value(measure, results)
     if measure is TOTAL_TIME:
-        return f"{everyone} took about {measure.text(typical)}"
+        return f"{everyone} took {value}"
     if isinstance(measure, Count):
-        about = measure.template.format(f"about {plural(int(measure.value(typical)), 'task')}")
-        return f"{everyone} {about if measure.value(typical) else measure.if_none}"
-    return f"{measure.noun} was about {measure.text(typical)} with {everyone}"
+        highest = max(map(measure.value, results))
+        tasks = f"{value} {'task' if highest == 1 else 'tasks'}"
+        return f"{everyone} {measure.template.format(tasks) if highest else measure.if_none}"
+    return f"{measure.noun} was {value} with {everyone}"
+
+
+def _shared_value(measure: Measure, results: Sequence[Result]) -> str:
+    """Return a value that is true of all these results: "about 2.0 s", or "between 5.8 s and 6.0 s"."""
+    low = measure.text(min(results, key=measure.value))
+    high = measure.text(max(results, key=measure.value))
+    if low != high:
+        return f"between {low} and {high}"
+    return f"about {low}" if len(results) > 1 else low
+
+
+def _named_values(measure: Measure, results: Sequence[Result]) -> str:
+    return listed([f"{measure.text(result)} with {quoted(result.name)}" for result in results])
 
 
 def _is_reassuring(verdict: Verdict) -> bool:

@@ -114,7 +114,8 @@ def test_a_lane_with_lost_or_stranded_tasks_is_not_called_done():
 
 def test_a_lane_that_broke_the_order_says_so_as_soon_as_its_last_task_is_done():
     tasks = [Task(number, b"", cost=1, key="acme") for number in "12"]
-    run = strategy_run("any", tasks, team(2), work("1", "worker-1", 0, 2) + work("2", "worker-2", 0, 1))
+    events = work("1", "worker-1", 0, 2) + work("2", "worker-2", 0, 1)
+    run = strategy_run("any", tasks, team(2), events, focus="order")
     state = RunState(run.ledger)
     state.read()
     live_lane = LanePicture(state, Workload(tasks, "order"), now=3.0, title="any").lane()

@@ -8,7 +8,7 @@ from itertools import combinations
 
 import pytest
 from support.naive_measures import NaiveRun, statistic
-from support.simulated_runs import fault, in_turns, scripted, simulated, workload
+from support.simulated_runs import fault, in_turns, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
 from labkit.results import Comparison, Result, Run
@@ -236,6 +236,10 @@ def unchecked_numbers(sentence, comparison, runs):
         r"finished about (\d+) tasks? out",
         lambda count: int(count) in [naive.out_of_order() for naive in runs.values()],
     )
+    check(
+        r"finished between (\d+) and (\d+) tasks? out",
+        lambda *counts: {*map(int, counts)} <= {naive.out_of_order() for naive in runs.values()},
+    )
     check(r"(?<=finished )(\d+)(?= tasks? in)", lambda count: int(count) == len(run.done))
     check(
         r"Only (\d) of the (\d) strat",
@@ -362,6 +366,14 @@ def test_a_verdict_can_be_given_for_any_eventful_run():
         assert not re.search(
             r"\b1 (tasks|strategies)|nan|None|  |\.\.|-\d", comparison.text.replace("--", "")
         ), seed
-        assert str(comparison).endswith(comparison.text)
+        assert " ".join(str(comparison).split()).startswith(comparison.text)
         fewest = min(result.done_twice for result in comparison)
         assert not comparison.winners or fewest in [result.done_twice for result in comparison.winners], seed
+
+
+def test_a_tie_gives_its_lowest_and_its_highest_time():
+    for seed in range(30):
+        dice = random.Random(seed)
+        times = [dice.uniform(5.75, 6.0) for _ in range(dice.randint(2, 4))]
+        shown = {number for number, _ in re.findall(TIME, took(*times).headline)}
+        assert shown == {f"{min(times):.1f}", f"{max(times):.1f}"}, seed

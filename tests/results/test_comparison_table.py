@@ -75,10 +75,10 @@ def test_names_and_classes_stay_text():
 def test_the_table_is_never_wider_than_the_terminal(count, width):
     named = replace(took(2.0)[0], name="prefetch 100, automatic ack, published first")
     comparison = Comparison((named,) * count)
-    *lines, verdict = comparison.table(width).splitlines()
+    lines = comparison.table(width).splitlines()
     assert max(map(len, lines)) <= width
     assert sum(line.count("6 of 6") for line in lines) == count
-    assert verdict == comparison.text
+    assert " ".join(filter(None, lines)).startswith(comparison.text)
 
 
 def test_a_result_is_found_by_its_index_and_by_its_name():
@@ -221,16 +221,17 @@ def test_every_column_of_the_csv_file_has_its_number(tmp_path):
 
 def test_a_table_lists_strategies_side_by_side_while_they_fit():
     comparison = took(2.0, 3.0, 4.0)
-    whole = comparison.table(200)
+    whole = comparison.table(200).split("\n\n")[-1]
     header, rule, done = whole.splitlines()[:3]
     assert header.split() == ["Strategy", "a", "b", "c"]
     assert done.startswith("Done ")
     assert header.endswith("c") and len(header) == len(rule)
-    assert comparison.table(len(rule)) == whole == str(comparison)
-    *tables, verdict = comparison.table(len(rule) - 1).split("\n\n")
+    assert comparison.table(len(rule)).endswith(whole)
+    assert str(comparison).endswith(whole)
+    headline, _, *tables = comparison.table(len(rule) - 1).split("\n\n")
     assert [table.splitlines()[0].split()[1:] for table in tables] == [["a", "b"], ["c"]]
     assert comparison.table(1).count("Strategy") == 3
-    assert verdict == comparison.text
+    assert headline.split() == f"{comparison.headline}.".split()
 
 
 def test_a_notebook_shows_the_same_table_verdict_and_meanings():

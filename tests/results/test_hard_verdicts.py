@@ -8,7 +8,7 @@ from support.simulated_runs import fault, in_turns, scripted, simulated, took, w
 
 from labkit.ledger import Kind
 from labkit.results import Comparison
-from labkit.results.comparison_summary import summary_table
+from labkit.results.comparison_summary import summary
 
 pytestmark = pytest.mark.quick
 
@@ -462,7 +462,7 @@ def test_the_verdict_says_that_shortest_first_starves_a_long_task(focus):
     comparison = Comparison((in_order, simulated("b", tasks, 1, prefer=lambda task: -task.cost)))
     assert winners(comparison) == ["b"]
     assert "the longest wait rose from 5.0 s to 41 s" in comparison.text
-    assert "Longest wait" in summary_table(comparison, 80)
+    assert "Longest wait" in summary(comparison, 80)
 
 
 def test_a_winner_that_is_worse_at_nothing_has_no_cost():

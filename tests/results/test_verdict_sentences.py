@@ -90,12 +90,12 @@ def test_a_single_strategy_has_no_baseline_and_no_goal():
         (
             "ab",
             "“a” and “b” cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. All 3 strategies"
-            " took about 29.1 s overall.",
+            " took between 29.1 s and 29.6 s overall.",
         ),
         (
             "abc",
             "3 strategies cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. The tie is"
-            " between “a”, “b” and “c”. All 4 strategies took about 29.1 s overall.",
+            " between “a”, “b” and “c”. All 4 strategies took between 29.1 s and 29.6 s overall.",
         ),
     ],
 )

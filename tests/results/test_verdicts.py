@@ -125,12 +125,12 @@ def test_many_customers_are_grouped_into_the_busiest_and_the_others():
     [
         ((2.0,), "a", "“a” finished 6 tasks in 2.0 s"),
         ((3.0, 2.0), "b", "“b” finished first, in 2.0 s; “a” took 3.0 s"),
-        ((2.0, 2.09), "ab", "It's a tie: both strategies took about 2.0 s"),
+        ((2.0, 2.09), "ab", "It's a tie: “a” took 2.0 s and “b” took 2.1 s"),
         ((2.0, 2.2), "a", "“a” finished first, in 2.0 s; “b” took 2.2 s"),
-        ((0.2, 0.24, 0.21), "abc", "It's a tie: all 3 strategies took about 0.21 s"),
+        ((0.2, 0.24, 0.21), "abc", "It's a tie: all 3 strategies took between 0.20 s and 0.24 s"),
         ((1.06, 1.14), "ab", "It's a tie: both strategies took about 1.1 s"),
-        ((2.05, 4.0, 2.0), "ac", "“a” and “c” tied for first at about 2.0 s; “b” took 4.0 s"),
-        ((2.0, 2.0, 2.0, 4.0), "abc", "3 strategies tied for first at about 2.0 s; “d” took 4.0 s"),
+        ((2.05, 4.0, 2.0), "ac", "“a” and “c” tied for first, taking about 2.0 s; “b” took 4.0 s"),
+        ((2.0, 2.0, 2.0, 4.0), "abc", "3 strategies tied for first, taking about 2.0 s; “d” took 4.0 s"),
     ],
 )
 def test_total_time_decides_and_noise_is_a_tie(times, names, headline):
@@ -274,13 +274,13 @@ def test_turns_notes_and_doubts_are_mentioned_once_each():
 def test_a_damaged_description_of_a_run_is_ignored(junk):
     fields = ("title", "focus", "faults", "in_turn", "notes", "speed_up")
     assert winners(comparison := with_about(took(2.0, 3.0), dict.fromkeys(fields, junk))) == ["a"]
-    assert comparison.text in str(comparison)
+    assert comparison.text in " ".join(str(comparison).split())
 
 
 @pytest.mark.parametrize(
     ("keys", "requested", "focus"),
     [
-        ("aa", "key", "order"),
+        ("aa", "key", "time"),
         ("ab", "order", "time"),
         ("aabb", "", "order"),
         ("aaab", "", "key"),
