@@ -107,6 +107,8 @@ os.environ["JUPYTER_PATH"] = str(jupyter_settings.LESSON_KERNEL)  # as for those
 def pytest_addoption(parser):
     parser.addoption("--storms", type=int, default=None, help="how many storms to run (tests/storms)")
     parser.addoption("--storm-seed", type=int, default=None, help="run this one storm again")
+    parser.addoption("--pairs", action="store_true", help="run every pair of settings (test_pairs)")
+    parser.addoption("--pairs-seed", type=int, default=1, help="pack the pairs into other cases")
     parser.addoption(
         "--leftovers", type=int, default=None, help="kill every lesson's kernel so often (test_leftovers)"
     )
