@@ -181,7 +181,7 @@ def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> 
     for warning in warnings:
         say_wrapped(f"Warning: {warning}")
     if plan.is_too_long and not args.yes:
-        if long_comparison.prefers_model(plan, args, is_file=has_file(args)):
+        if long_comparison.prefers_model(plan, args, is_file=_has_arrival_file(args, settings)):
             _simulate(args, settings)
             return
     elif plan.seconds >= ANNOUNCED_FROM:
@@ -252,8 +252,15 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
         say_wrapped(f"{plan.title}: {plan.description}")
     print_results(comparison, details=args.details)
     _save(comparison, args.save, args.details)
-    if has_file(args) and long_comparison.can_plan(args):
+    if _has_arrival_file(args, settings) and long_comparison.can_plan(args):
         say(f"{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")
+
+
+def _has_arrival_file(args: argparse.Namespace, settings: Mapping[str, Any]) -> bool:
+    """Return True if the workload is a file on which ``plan`` can compare strategies."""
+    from labkit.plan.worker_counts import MAX_STAND_INS
+
+    return has_file(args) and settings["workload"].stand_in_share <= MAX_STAND_INS
 
 
 def _save(comparison: Comparison, folder: Path | None, details: bool) -> None:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from labkit.tasks.reading.recorded import RecordedWorkload
 
 COLUMNS = {
-    "arrival": "when a task entered the queue",
+    "arrival": "when a task entered the queue, or 'none'",
     "took": "how long the work took",
     "start": "when the work began",
     "end": "when the work ended",

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
 from labkit.base import checks
+from labkit.base.words import split_words
 from labkit.compare.fault_clock import check_broker_fault
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.measurement import measure
@@ -20,6 +21,7 @@ from labkit.errors import UsageError
 from labkit.faults import JOIN
 from labkit.lab import Lab
 from labkit.lab.fault_schedule import Fault
+from labkit.programs.program_lookup import command_line
 from labkit.results.comparison import Comparison, Result
 from labkit.tasks import Task
 
@@ -87,6 +89,9 @@ def compare(
         obstacle=_obstacle(pool),
     )
     warnings = check_plan(plan, pool.kind, pool.command)
+    for strategy in strategies:
+        if strategy.command or pool.kind == "command":
+            command_line(split_words(strategy.command or pool.command), ())  # refuses a missing program
     if pool.kind == "threads":
         check_room(max(len(entry.speeds) for entry in plan.entries), plan.latency)
     for fault in plan.faults:

@@ -119,7 +119,11 @@ def with_true_label(strategy: Strategy, team: Sequence[float]) -> Strategy:
     """Return the strategy, without "no prefetch limit" in its label if ``settings_for`` gives a worker a limit."""
     if strategy.prefetch is not None or type(strategy).settings_for is built_in_class(strategy).settings_for:
         return strategy
-    for settings in team_settings(strategy, strategy.team(team)):
+    try:
+        workers = team_settings(strategy, strategy.team(team))
+    except UsageError:
+        return strategy  # ``checked_layout`` raises this again, if it's given the same team
+    for settings in workers:
         if any(own.get("prefetch") for own in (settings, *settings.get("queue_settings", {}).values())):
             relabeled = copy.copy(strategy)
             vars(relabeled)[LIMITS_PREFETCH] = True

@@ -15,7 +15,7 @@ from labkit.compare import timers
 from labkit.compare.lane_faults import LaneInjector
 from labkit.compare.lane_queues import LaneQueues
 from labkit.compare.load_routing import LoadRouter
-from labkit.compare.own_command import mismatches
+from labkit.compare.own_command import TIMED_BY_ACKS, mismatches
 from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.compare.worker_pool import WorkerPool, check_entry
 from labkit.lab.fault_schedule import Fault
@@ -59,6 +59,7 @@ class Lane:
         self._plan = plan
         self._loads = loads
         self._timeout = EXTRA_RUN_TIME + 3 * entry.seconds if timeout is None else timeout
+        self._given_timeout = timeout
         self._names = list(entry.names)
         self._speeds = list(entry.speeds)
         self._planned: dict[str, dict[str, Any]] = {}  # the settings of each worker that has started, by name
@@ -122,9 +123,11 @@ class Lane:
 
     def finish(self) -> Run:
         """Wait until nothing more can happen to any task, and return the run."""
+        # There is no telling how long a command takes, so it may go on for as long as tasks keep finishing.
+        timeout = self._given_timeout if self._pool.kind == "command" else self._timeout
         try:
             with self._load:
-                run: Run = self.lab.finish(name=self.strategy.label, timeout=self._timeout)
+                run: Run = self.lab.finish(name=self.strategy.label, timeout=timeout)
         finally:
             self.running = False
         return run
@@ -167,6 +170,7 @@ class Lane:
             self._caveats[:0] = mismatches(
                 self.strategy, self._pool.command, self._planned, run.ledger.routing.roster
             )
+            self._notes.append(TIMED_BY_ACKS)
             if not self._pace:
                 run.about["speeds"] = dict.fromkeys(self._names, 1.0)
         if self._caveats:

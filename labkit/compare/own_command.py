@@ -19,6 +19,9 @@ QUEUE = "{queue}"
 PREFETCH = "{prefetch}"
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 FILLED_IN = ("queue", "prefetch", "name")  # ``Lab.program`` fills in the worker's name
+TIMED_BY_ACKS = (
+    "The lab sees your command's acks but not its work, so a worker that acknowledges early looks faster."
+)
 
 
 def command_words(command: str, queue: str, prefetch: int | None = None) -> list[str]:

@@ -239,6 +239,12 @@ def plan_comparison(
         is_fitted = True
     own_tasks = checked_tasks(base.tasks() if workload is None and scenario is not None else workload, pace)
     own_tasks, notes = task_attributes.complete(own_tasks, chosen)
+    if isinstance(workload, RecordedWorkload) and any(caveat.suggests_batch for caveat in workload.caveats):
+        notes.append(
+            "The file has start times instead of arrival times, which hides the queue that a strategy manages."
+        )
+    if pattern is not None and pattern.name == POISSON and not pace:
+        notes.append("Without seconds_per_dot, the arrivals can't be timed for the workload's utilization.")
     notes += capacity_note(chosen, team) if is_fitted else []
     notes += [note for _, differences in variants for note in differences]
     tasks = own_tasks

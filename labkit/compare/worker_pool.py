@@ -108,7 +108,8 @@ class WorkerPool:
         else:
             check_worker(settings, len(queues), "command")
             words = own_command.command_words(self.command, queues[0], settings.get("prefetch"))
-            self.lab.program(words, count, names=names, consumers=queues[0])
+            # Without a count, the copies subscribe in order, as threads do.
+            self.lab.program(words, names=names, consumers=queues[0])
         self._on_ready()
 
 

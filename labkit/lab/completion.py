@@ -139,7 +139,8 @@ def _wait(
             if working or state != last:
                 last, since = state, now
             elif check_began - since >= IDLE_TIME and not _consumer_expected(session, experiment):
-                if missing.settled(counts.waiting - ready):
+                # A polling worker may have fetched the last message since it was counted.
+                if missing.ready_messages() == ready and missing.settled(counts.waiting - ready):
                     return []
                 time.sleep(METRICS_POLL_INTERVAL)
             published = sum(producer.published for producer in experiment.producers)

@@ -9,6 +9,7 @@ import numpy as np
 from labkit.base.words import duration, listed, plural, some
 from labkit.compare.catalog import ReservedWorkers
 from labkit.compare.layout import Layout
+from labkit.compare.support.checking import check_model
 from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.plan import report
 from labkit.plan.findings import Findings
@@ -280,6 +281,7 @@ def notes(plan: Findings, interface: Interface) -> list[str]:
     lines += [caveat.text(interface) for caveat in plan.workload.caveats]
     lines += report.recorded_waits(plan.workload)
     lines += plan.left_out
+    lines += _ignored_settings(plan)
     lines += _never_enough(plan)
     if any(
         isinstance(option.strategy, ReservedWorkers) and not option.fewest
@@ -296,10 +298,18 @@ def warnings(plan: Findings) -> list[str]:
     """Return what could make the recommendation wrong, for the command line."""
     lines = [caveat.text("command line") for caveat in plan.workload.caveats]
     lines += dict.fromkeys(plan.assumptions)
+    lines += _ignored_settings(plan)
     if plan.left_out:
         count = plural(len(plan.left_out), "strategy was", "strategies were")
         lines.append(f"{count} left out, and --details explains why.")
     return [*lines, *_search_limit(plan), *_consumer_timeout(plan)]
+
+
+def _ignored_settings(plan: Findings) -> Iterator[str]:
+    for option in plan.options:
+        yield from option.layout.caveats
+        yield from option.layout.notes
+        yield from check_model(option.strategy, option.layout)
 
 
 def _search_limit(plan: Findings) -> Iterator[str]:

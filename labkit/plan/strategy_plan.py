@@ -12,8 +12,10 @@ from labkit.base import checks
 from labkit.base.progress import Wait, waiting
 from labkit.base.words import plural
 from labkit.compare import STRATEGIES, task_attributes
+from labkit.compare.feasibility import with_true_label
 from labkit.compare.model import refusals
 from labkit.compare.model.replay import simulated_result
+from labkit.compare.planning import DEFAULT_WORKERS
 from labkit.compare.scenarios import FOCUSES
 from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.errors import UsageError
@@ -170,6 +172,7 @@ def _check_input(workload: RecordedWorkload, numbers: Sequence[int]) -> None:
             "Strategies can't be compared on this file, because it says when the tasks started but not when they"
             " arrived. Replaying start times hides the queue that a strategy would manage.",
             do="Export the time when each task entered the queue, and name that column with --arrival or arrival=."
+            ' To treat the tasks as one batch, use --arrival none or arrival="none".'
             " To see the file's load, run plan without strategies.",
         )
 
@@ -218,7 +221,7 @@ class _Planner:
         pace = recorded.seconds_per_dot()
         tasks = list(recorded.tasks(pace))
         for given in strategies:
-            strategy, differences = given.for_model()
+            strategy, differences = with_true_label(given, [1.0] * DEFAULT_WORKERS).for_model()
             if given in optional:
                 self._optional.append(strategy)
             try:

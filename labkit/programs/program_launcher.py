@@ -345,8 +345,11 @@ class Programs:
         clients = (client for tap in self._taps for client in tap.open)
         # A program that polls never becomes a consumer, so it's ready once it has connected.
         polls = self.probes.polls(started)
+        subscribed = (client for client in clients if polls or queue in client.consumers)
+        # The tap doesn't look up the process of a client that names its connection.
         return any(
-            (polls or queue in client.consumers) and started.has_process(client.pid) for client in clients
+            started.has_process(client.pid) if client.pid else client.name == started.name
+            for client in subscribed
         )
 
     def _may_be_misdirected(self, started: Program) -> bool:

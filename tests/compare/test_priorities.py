@@ -73,7 +73,7 @@ def test_priorities_that_are_all_equal_are_refused(strategy, priorities, broker)
 )
 def test_priorities_that_are_ranked_differently_than_asked_get_a_note(strategy, priorities, broker, noted):
     notes = " ".join(layout_of(strategy, priorities, broker).notes)
-    assert re.findall(r"priorit\w+ (\d+(?: and \d+)?)(?= were equal|, because)", notes) == noted
+    assert re.findall(r"priorit\w+ (\d+(?: and \d+)?)(?= are equal|, because)", notes) == noted
     assert ("two urgent tasks" in notes) == (broker == V4_2)
 
 

@@ -96,7 +96,7 @@ def test_a_timer_that_would_be_too_short_is_refused_with_a_speed_up_that_works(s
     "strategy",
     [
         with_settings({"retries": Retries("tasks", (30,), 2)}),
-        with_arguments({"x-max-age": "1h"}),
+        with_arguments({"x-queue-type": "stream", "x-max-age": "1h"}),
         Strategy.named("polling", interval=0.001),
     ],
 )

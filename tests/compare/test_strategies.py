@@ -151,7 +151,7 @@ def test_without_the_plugin_the_producer_hashes_and_says_so():
     without = BrokerFeatures((4, 2, 5), has_hash_exchange=False)
     layout = STRATEGIES["queue-per-worker"].layout(for_accounts(), 3, without)
     assert not layout.uses_hash_exchange
-    assert "the producer hashed the keys" in layout.notes[0]
+    assert "the producer hashes the keys" in layout.notes[0]
 
 
 @pytest.mark.parametrize("queue_type", QUEUE_TYPES)

@@ -412,7 +412,7 @@ def _probed(design: Design, measure: str | None) -> Design:
         notes = [note for plan in plans for note in (*plan.notes, *plan.check_model())]
     except UsageError as error:
         return replace(design, obstacle=error)
-    return replace(design, model_notes=(*warnings, *notes))
+    return replace(design, model_notes=tuple(notes))
 
 
 def _check_size(design: Design) -> None:

@@ -79,7 +79,7 @@ def race_points(design: Design, lab: Lab, options: Mapping[str, Any], progress: 
             comparison = compare(lab, **setup.arguments(), **options, loads=False, on_progress=lambda _: None)
             for result in comparison:
                 notes.update(
-                    dict.fromkeys([*result.run.about.get("caveats", ()), *result.facts.conditions.notes])
+                    dict.fromkeys([*result.facts.conditions.caveats, *result.facts.conditions.notes])
                 )
                 if result.facts.was_busy:
                     notes[
@@ -121,7 +121,15 @@ def _curves(
         design.quantity,
         columns,
         design.description,
-        tuple(dict.fromkeys([*design.notes(), *(design.model_notes if race_notes is None else race_notes)])),
+        tuple(
+            dict.fromkeys(
+                [
+                    *design.warnings,
+                    *design.notes(),
+                    *(design.model_notes if race_notes is None else race_notes),
+                ]
+            )
+        ),
         simulated=is_simulated,
         may_be_chance=is_random and (design.seeds == 1 or not varies_with_seed),
         tuned=tuple(strategy for strategy, follows in enumerate(design.follows) if follows),

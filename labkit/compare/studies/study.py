@@ -182,7 +182,7 @@ def study(
         measure: What the curves show: ``wait`` or ``finish``, with ``-mean``, ``-median``, ``-p95``, ``-p99`` or
             ``-max``, and optionally a class of tasks, as in ``"wait-p99"`` or ``"finish-mean:long"``.
         overhead: The seconds that the model adds to each delivery, as for ``simulate``. Use 0 for a textbook queue.
-        on_progress: Called with a time estimate before every point is raced.
+        on_progress: Called beforehand with any warnings about settings, and a time estimate if every point is raced.
 
     Raises:
         UsageError: A setting is invalid, the study is too large, or it needs a ``lab``.
@@ -215,6 +215,8 @@ def study(
                 design.obstacle.what, do="To race every point on the broker instead, pass lab=Lab()."
             )
         on_progress(racing_notice(design, running.racing_seconds(design, {})))
+    elif design.warnings:
+        on_progress(" ".join(design.warnings))
     return replace(run_with_progress(design, lab, {}), title=checks.encodable(str(title or "")))
 
 

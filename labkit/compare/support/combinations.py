@@ -158,7 +158,7 @@ INEFFECTIVE = (
         lambda consumer: (
             consumer.has("x-consumer-timeout")
             and consumer.queue_type == "classic"
-            and not consumer.broker.is_older_than(4, 3)
+            and (consumer.broker.version or ()) >= (4, 3)
         ),
         "sets x-consumer-timeout, which classic queues ignore on RabbitMQ 4.3 and later",
     ),

@@ -1,0 +1,242 @@
+"""Every setting takes effect, or the user is told before the run."""
+
+import json
+import pickle
+from dataclasses import dataclass, fields
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from labkit import Strategy, tasks
+from labkit.clients import Retries
+from labkit.clients.worker_settings import WorkerSettings, options
+from labkit.compare import STRATEGIES, Fault, plan_comparison, simulate, study
+from labkit.compare import support_table as table
+from labkit.compare.own_command import command_words, mismatches
+from labkit.compare.strategy import UndefinedStrategy, _label_part, built_in_class, with_settings
+from labkit.compare.worker_pool import check_plan
+from labkit.errors import UsageError
+from labkit.ledger.worker_setup import Subscription, WorkerSetup
+
+
+def custom(per_worker=lambda worker: {}, arguments=None, **settings):
+    class Custom(Strategy):
+        def settings_for(self, worker, speeds):
+            return per_worker(worker)
+
+        def queue_arguments(self, queue):
+            return arguments or {}
+
+    return Custom(**settings)
+
+
+def warnings_of(strategy, kind="threads", command="", workload=(1, 2), **arguments):
+    return check_plan(plan_comparison([strategy], workload, **arguments), kind, command)
+
+
+def test_every_setting_has_a_row_and_every_row_a_setting():
+    classes = {WorkerSettings, *map(built_in_class, STRATEGIES.values())}
+    names = {field.name for owner in classes for field in fields(owner)}
+    assert {name.partition("=")[0] for name in table.SETTINGS} == {*names, "latency", table.SEVERAL_QUEUES}
+
+
+def test_a_process_has_an_option_for_every_setting_that_the_table_promises():
+    promised = {
+        field.name for field in fields(WorkerSettings) if table.SETTINGS[field.name].processes is table.YES
+    }
+    # The tap finds out about a dead-letter exchange by itself.
+    assert promised - {"dead_letters"} == {field.name for field in options()}
+
+
+@pytest.mark.parametrize("name", ["two-choices", "reserved-workers", "queue-per-worker", "polling"])
+def test_every_setting_changes_the_label_and_the_pika_code(name):
+    usual = STRATEGIES[name]
+    examples = {"prefetch": "7", "hashing": "producer", "reserved_for": "video"}
+    for field in fields(usual):
+        if name == "two-choices" or field not in fields(Strategy):
+            changed = Strategy.parse(
+                f"{name},{field.name}={examples.get(field.name, field.metadata['example'])}"
+            )
+            assert changed.label != usual.label, field.name
+            assert changed.pika_code() != usual.pika_code() or field.name == "name", field.name
+
+
+def test_a_new_setting_keeps_the_values_0_and_1():
+    @dataclass(frozen=True)
+    class Batched(Strategy):
+        batch: int = 5
+
+    assert "batch=1" in Batched(batch=1).pika_code()
+    assert len({_label_part("batch", value) for value in (0, 1, False, True)}) == 4
+
+
+class WithClassAttribute(Strategy):
+    queue_type = "quorum"
+
+
+@pytest.mark.parametrize(
+    ("strategy", "name"),
+    [
+        ("prefetch=1,ack=automatic", "prefetch count"),
+        ("ack_when=before,on_error=requeue", "on_error"),
+        ("priorities=1/2/3", "3 priorities"),
+        ("single-active-consumer,priorities=0/10", "consumer priorities"),
+        (custom(lambda worker: {"prefetch": 9}, prefetch=2), "for prefetch"),
+        (custom(priorities=(5, 0)), "for priority"),
+        (custom(lambda worker: {"crash_when": "after"}), "crash_when"),
+        (custom(arguments={"x-max-lenght": 1}), "x-max-length?"),
+        (custom(arguments={"x-overflow": "reject-publish"}), "x-overflow"),
+        (custom(arguments={"x-queue-type": "classic"}, queue_type="quorum"), "queue_type"),
+        (WithClassAttribute(), "queue_type"),
+    ],
+)
+def test_a_setting_without_effect_gets_one_warning(strategy, name):
+    (warning,) = warnings_of(strategy)
+    assert name in warning
+
+
+def test_the_usual_strategies_get_no_warning():
+    assert (
+        check_plan(plan_comparison(["round-robin", "prefetch", "polling", "two-choices"], [1, 2]), "threads")
+        == []
+    )
+
+
+def test_a_worker_that_joins_is_checked_before_the_run():
+    strategy = custom(lambda worker: {"crash_in": 1} if worker == 2 else {})
+    assert warnings_of(strategy, "processes") == []
+    with pytest.raises(UsageError, match="crash_in"):
+        warnings_of(strategy, "processes", faults=[Fault("join")])
+
+
+def test_a_label_does_not_deny_a_limit_that_settings_for_sets():
+    strategy = custom(lambda worker: {"prefetch": 3})
+    assert [result.name for result in simulate([strategy, custom()], [1, 2])] == [
+        "Custom",
+        "Custom, no prefetch limit",
+    ]
+
+
+def test_utilization_follows_the_slots_and_speeds_from_settings_for():
+    pair = [custom(lambda worker: {"concurrency": 2, "speed": 3}), Strategy(concurrency=2, speeds=(3, 3))]
+    first, second = (plan_comparison([strategy], tasks.poisson(20)).tasks for strategy in pair)
+    assert [task.delay for task in first] == [task.delay for task in second]
+
+
+def test_a_classic_queue_keeps_its_first_single_active_consumer_in_the_model():
+    def per_worker(worker):
+        return {"queue_settings": {"tasks": {"priority": worker}}}
+
+    pair = [
+        custom(per_worker, {"x-single-active-consumer": True}, queue_type=kind)
+        for kind in ("classic", "quorum")
+    ]
+    assert [list(result.tasks_per_worker.values()) for result in simulate(pair, [1] * 6)] == [[6, 0], [0, 6]]
+
+
+def test_the_model_refuses_a_task_that_would_fail():
+    with pytest.raises(UsageError, match="user_id"):
+        simulate(["prefetch"], [tasks.job("send-email", {})])
+
+
+def test_retries_keep_their_delay_and_their_limit_in_a_race(lab):
+    def fail(task, fields):
+        raise RuntimeError("try later")
+
+    strategy = custom(lambda worker: {"handlers": {"dots": fail}, "retries": Retries("tasks", (0.3,), 3)})
+    (result,) = lab.compare([strategy], [0], loads=False)
+    first, _, third = result.run.to_dataframe(per="delivery")["delivered"]
+    assert third - first >= 0.59
+
+
+# --- parameters ----------------------------------------------------------------------------------
+
+
+class Split(Strategy):
+    def __init__(self, cut=2, **settings):
+        super().__init__(**settings)
+        self.cut = cut
+        self.reserve = 2 * (self.prefetch or 0)
+
+    def queue_for(self, task, workers):
+        return "short" if task.cost < self.cut else "long"
+
+    def queues_for(self, worker, queues):
+        return ["long"] if worker else ["short"]
+
+
+class TakesNoSettings(Split):
+    def __init__(self, cut):
+        super().__init__(cut, prefetch=1)
+
+
+@pytest.mark.parametrize("strategy", [Split(0.5, prefetch=1), TakesNoSettings(0.5)])
+def test_a_parameter_survives_changing_saving_and_pickling(strategy):
+    changed = with_settings(with_settings(strategy, prefetch=3), speeds=(1, 2))
+    saved = Strategy.from_settings(json.loads(json.dumps(changed.settings())))
+    for copy in (changed, saved, with_settings(pickle.loads(pickle.dumps(changed)), name="copy")):
+        assert (copy.cut, copy.prefetch, copy.speeds) == (0.5, 3, (1, 2))
+    assert eval(strategy.code()) == strategy != with_settings(type(strategy)(7), prefetch=1)
+
+
+def test_a_derived_parameter_follows_its_setting_and_an_assigned_one_stays():
+    strategy = Split(prefetch=1)
+    strategy.cut = 9
+    changed = with_settings(strategy, prefetch=3)
+    assert (changed.reserve, changed.cut) == (6, 9)
+
+
+@pytest.mark.parametrize("argument", [len, "amqp://ada:hunter2@localhost", {"password": "hunter2"}])
+def test_an_argument_that_cannot_be_saved_is_not_replaced_by_its_default(argument):
+    text = json.dumps(Split(argument).settings())
+    assert "hunter2" not in text
+    assert isinstance(Strategy.from_settings(json.loads(text)), UndefinedStrategy)
+
+
+def test_a_study_says_beforehand_that_the_varied_setting_is_replaced():
+    told = []
+    study(
+        [custom(lambda worker: {"prefetch": 9})], [1, 2], vary={"prefetch": [1, 2]}, on_progress=told.append
+    )
+    assert "settings_for" in told[0]
+
+
+# --- commands ------------------------------------------------------------------------------------
+
+
+@given(st.text(), st.none() | st.integers(1, 65535))
+def test_a_value_stays_within_its_argument(queue, prefetch):
+    assert command_words("run -p={prefetch} {queue} 'a b'", queue, prefetch) == [
+        "run",
+        f"-p={prefetch or 0}",
+        queue,
+        "a b",
+    ]
+
+
+@given(st.text("ab ,={}-", min_size=1))
+def test_a_typed_command_keeps_its_commas(text):
+    strategy = Strategy.parse(f"name=v2,command=run {text},prefetch=3")
+    assert (strategy.name, strategy.command, strategy.prefetch) == ("v2", f"run {text}".strip(), 3)
+
+
+@given(st.integers(0, 2), st.integers(0, 2), *[st.sampled_from(["manual", "automatic"])] * 2)
+def test_a_mismatch_is_reported_exactly_if_the_worker_behaved_differently(asked, used, asked_ack, used_ack):
+    strategy = Strategy(prefetch=asked or None, ack=asked_ack)
+    seen = WorkerSetup("own name", kind="program", subscription=Subscription("compare", used), ack=used_ack)
+    found = mismatches(strategy, "run {prefetch}", {"worker-1": strategy.team_settings()}, [seen])
+    assert len(found) == (asked_ack != used_ack or (used_ack == "manual" and asked != used))
+
+
+def test_a_command_is_warned_about_a_missing_placeholder_and_json_bodies():
+    def count(command, workload):
+        return len(warnings_of("prefetch=1", "command", command, workload, seconds_per_dot=0))
+
+    assert [count("run {prefetch}", [1]), count("run", [1]), count("run {prefetch}", [1.5])] == [0, 1, 1]
+
+
+def test_a_missing_program_is_refused_before_any_strategy_runs(lab, monkeypatch):
+    monkeypatch.setattr(lab, "lane", lambda **_: pytest.fail("A strategy began."))
+    with pytest.raises(UsageError, match="no-such-program"):
+        lab.compare(["prefetch", "command=no-such-program"], [1])
