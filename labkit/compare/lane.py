@@ -124,7 +124,8 @@ class Lane:
     def finish(self) -> Run:
         """Wait until nothing more can happen to any task, and return the run."""
         # There is no telling how long a command takes, so it may go on for as long as tasks keep finishing.
-        timeout = self._given_timeout if self._pool.kind == "command" else self._timeout
+        is_open_ended = self._pool.kind == "command" and not self._pace
+        timeout = self._given_timeout if is_open_ended else self._timeout
         try:
             with self._load:
                 run: Run = self.lab.finish(name=self.strategy.label, timeout=timeout)
