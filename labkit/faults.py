@@ -52,7 +52,7 @@ _KINDS = (
     FaultKind("crash", "worker", "Kill", "Crash the worker, as kill -9 does",
               "{worker} crashes", "{worker} crashed"),
     FaultKind("stop", "worker", "Stop gracefully", "Let the worker finish its current task and leave",
-              "{worker} stops gracefully", "{worker} was stopped gracefully"),
+              "{worker} stops gracefully", "{worker} was asked to stop"),
     FaultKind("pause", "worker", "Freeze", "Freeze the worker without releasing its tasks",
               "{worker} pauses", "{worker} was paused"),
     FaultKind("resume", "worker", "Resume", "Resume a frozen worker",

@@ -193,7 +193,7 @@ def _check_queues(strategy: Strategy, layout: Layout, max_queues: int) -> None:
             raise strategy.impossible(
                 f"uses the queue {brief(queue)}, which it doesn't declare",
                 do=f"Its queues are {some([repr(name) for name in layout.queues])}."
-                " To add more, override queue_names().",
+                " A queue is declared only if queue_for() returns it for a task, unless you override queue_names().",
             )
     for queue in published_to:
         if queue not in consumed:

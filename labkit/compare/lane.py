@@ -15,7 +15,7 @@ from labkit.compare import timers
 from labkit.compare.lane_faults import LaneInjector
 from labkit.compare.lane_queues import LaneQueues
 from labkit.compare.load_routing import LoadRouter
-from labkit.compare.own_command import TIMED_BY_ACKS, mismatches
+from labkit.compare.own_command import early_acks, mismatches
 from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.compare.worker_pool import WorkerPool, check_entry
 from labkit.lab.fault_schedule import Fault
@@ -171,7 +171,7 @@ class Lane:
             self._caveats[:0] = mismatches(
                 self.strategy, self._pool.command, self._planned, run.ledger.routing.roster
             )
-            self._notes.append(TIMED_BY_ACKS)
+            self._caveats += early_acks(self.strategy, run.ledger.spans(), plan.tasks)
             if not self._pace:
                 run.about["speeds"] = dict.fromkeys(self._names, 1.0)
         if self._caveats:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Any
 
 from labkit.base.words import listed, plural, prefetch_limit, split_words
@@ -11,6 +12,7 @@ from labkit.compare.strategy import Strategy
 from labkit.compare.support.checking import warning
 from labkit.compare.support_table import SETTINGS
 from labkit.errors import UsageError
+from labkit.ledger import Span
 from labkit.ledger.worker_setup import WorkerSetup
 from labkit.results.phrases import quoted
 from labkit.tasks import JSON, Task
@@ -19,9 +21,8 @@ QUEUE = "{queue}"
 PREFETCH = "{prefetch}"
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 FILLED_IN = ("queue", "prefetch", "name")  # ``Lab.program`` fills in the worker's name
-TIMED_BY_ACKS = (
-    "The lab sees your command's acks but not its work, so a worker that acknowledges early looks faster."
-)
+EARLY_ACK_SHARE = 0.1  # of the time that a worker needs for as much work later on
+MIN_TASK_SECONDS = 0.05  # with shorter tasks, an early ack can't be told from noise
 
 
 def command_words(command: str, queue: str, prefetch: int | None = None) -> list[str]:
@@ -93,6 +94,33 @@ def mismatches(
     return [
         warning(strategy, f"didn't run as labeled: {who} used {listed(list(dict.fromkeys(differences)))}")
     ]
+
+
+def early_acks(strategy: Strategy, attempts: Iterable[Span], tasks: Iterable[Task]) -> list[str]:
+    """Return a sentence if the workers seem to acknowledge before the work, so that their times mean little."""
+    costs = {task.id: task.cost for task in tasks}
+    by_worker: dict[str, list[Span]] = {}
+    for attempt in sorted(attempts, key=lambda attempt: attempt.ended):
+        if attempt.how in ("acknowledged", "held") and costs.get(attempt.task_id):
+            by_worker.setdefault(attempt.worker, []).append(attempt)
+    findings = [_began_with_early_ack(own, costs) for own in by_worker.values() if len(own) > 1]
+    if not findings or not all(findings):
+        return []
+    reason = (
+        "may acknowledge tasks before processing them, because its workers' first acks came almost immediately."
+        " If so, it's slower than it looks, and may have lost work"
+    )
+    return [warning(strategy, reason)]
+
+
+def _began_with_early_ack(attempts: Sequence[Span], costs: Mapping[str, float]) -> bool:
+    """Only the first ack gives such a worker away, because each later one waits for the previous task."""
+    first, *later = attempts
+    seconds = sum(
+        attempt.ended - max(attempt.delivered, previous.ended) for previous, attempt in pairwise(attempts)
+    )
+    expected = costs[first.task_id] * seconds / sum(costs[attempt.task_id] for attempt in later)
+    return expected >= MIN_TASK_SECONDS and first.ended - first.delivered < EARLY_ACK_SHARE * expected
 
 
 def _claims_prefetch(strategy: Strategy, command: str, settings: Mapping[str, Any]) -> bool:

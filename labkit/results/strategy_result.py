@@ -108,9 +108,16 @@ class Result:
         )
         if not facts.conditions.speeds:
             return result
-        speeds = list(facts.conditions.speeds.values())
+        pace = facts.conditions.seconds_per_dot
+        # A worker with a pace of its own counts as faster or slower.
+        factors = {
+            setup.name: pace / setup.seconds_per_dot
+            for setup in facts.conditions.team
+            if setup.seconds_per_dot
+        }
+        speeds = [speed * factors.get(name, 1) for name, speed in facts.conditions.speeds.items()]
         slots = [facts.conditions.slots_of(name) for name in facts.conditions.speeds]
-        return with_ideal(result, facts.tasks, speeds, facts.conditions.seconds_per_dot, slots)
+        return with_ideal(result, facts.tasks, speeds, pace, slots)
 
     def __repr__(self) -> str:
         return f"<Result {self.name!r}: {self.done:,} of {plural(self.total, 'task')} {self.facts.done_word}>"

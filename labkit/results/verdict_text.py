@@ -23,7 +23,7 @@ LARGE_GAP = 1.25  # the ratio between two times from which a title mentions them
 MAY_BE_CHANCE = "; the difference may be chance"
 CANNOT_TELL = "the lab can't tell which strategy is better"
 NOTHING_LOST = "Nothing was lost. "
-NOT_THE_SETTINGS = "This result reflects what actually ran, so don't use it to judge the labeled settings."
+NOT_THE_SETTINGS = "Check the warning before you use this result to judge the labeled settings."
 
 
 def headline(verdict: Verdict) -> str:
@@ -53,8 +53,11 @@ def text(verdict: Verdict, audience: Audience = "programmer") -> str:
 
 
 def _labeled(verdict: Verdict, text: str) -> str:
-    """Start the text by saying so if it rests on the model, so that no title passes for a measurement."""
+    """Start the text by saying so if it rests on the model or on a command's acks, rather than on observed work."""
     simulated = [result.facts.conditions.simulated for result in verdict.results]
+    if circumstances.about_text(verdict.results, "command"):
+        # Work that was lost after its ack leaves no trace.
+        text = f"Judging by acks: {text.replace(NOTHING_LOST, '')}"
     if not any(simulated):
         return text
     return f"{SIMULATED if all(simulated) else 'Partly simulated'}: {text}"

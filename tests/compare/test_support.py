@@ -3,6 +3,7 @@
 import json
 import pickle
 from dataclasses import dataclass, fields
+from itertools import accumulate
 
 import pytest
 from hypothesis import given
@@ -13,10 +14,11 @@ from labkit.clients import Retries
 from labkit.clients.worker_settings import WorkerSettings, options
 from labkit.compare import STRATEGIES, Fault, plan_comparison, simulate, study
 from labkit.compare import support_table as table
-from labkit.compare.own_command import command_words, mismatches
+from labkit.compare.own_command import command_words, early_acks, mismatches
 from labkit.compare.strategy import UndefinedStrategy, _label_part, built_in_class, with_settings
 from labkit.compare.worker_pool import check_plan
 from labkit.errors import UsageError
+from labkit.ledger import Span
 from labkit.ledger.worker_setup import Subscription, WorkerSetup
 
 
@@ -240,3 +242,20 @@ def test_a_missing_program_is_refused_before_any_strategy_runs(lab, monkeypatch)
     monkeypatch.setattr(lab, "lane", lambda **_: pytest.fail("A strategy began."))
     with pytest.raises(UsageError, match="no-such-program"):
         lab.compare(["prefetch", "command=no-such-program"], [1])
+
+
+@given(st.lists(st.integers(2, 9), min_size=2, max_size=9), st.booleans())
+def test_a_worker_that_acknowledges_first_is_told_from_one_that_does_not(costs, acks_first):
+    workload = tasks.workload(costs)
+    acks = accumulate([0, *costs[:-1]] if acks_first else costs)
+    attempts = [
+        Span(task.id, "Ada", 0, 0, ack + 0.002, "held", False, 0)
+        for task, ack in zip(workload, acks, strict=True)
+    ]
+    assert len(early_acks(Strategy(), attempts, workload)) == acks_first
+
+
+def test_the_ideal_time_follows_a_pace_from_settings_for():
+    strategy = custom(lambda worker: {"seconds_per_dot": 2})
+    (result,) = simulate([strategy], [1] * 4, seconds_per_dot=1)
+    assert result.bound == pytest.approx(4)

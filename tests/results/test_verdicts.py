@@ -220,6 +220,19 @@ def test_nobody_wins_if_the_runs_had_different_faults(other):
     assert "With “a”, worker-1 crashed after 0.50 s." in comparison.text
 
 
+def test_the_acks_of_a_command_do_not_prove_that_nothing_was_lost():
+    comparison = with_about(took(2.0, 3.0), {**crash(), "command": "run"}, crash())
+    assert winners(comparison) == ["a"]
+    assert "Nothing was lost" not in comparison.text
+
+
+def test_a_stop_is_not_called_graceful_because_a_program_may_die_of_it():
+    stop = {"faults": [{"what": "stop", "worker": "worker-1", "after": 0.5}]}
+    text = with_about(took(2.0, 3.0), stop, stop).text
+    assert "after 0.50 s" in text
+    assert "graceful" not in text
+
+
 def test_an_incomplete_record_does_not_prove_that_nothing_was_lost():
     comparison = took(2.0, 3.0)
     comparison[0].run.ledger.record_gap("a connection wasn't recorded")

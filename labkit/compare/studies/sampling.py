@@ -74,7 +74,8 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
             continue
         slots = [settings["concurrency"] for settings in layout.worker_settings]
         own_speeds = [
-            settings.get("speed", speed) for settings, speed in zip(layout.worker_settings, team, strict=True)
+            settings.get("speed", speed) * (setup.pace / (settings.get("seconds_per_dot") or setup.pace))
+            for settings, speed in zip(layout.worker_settings, team, strict=True)
         ]
         capacity = tuple(slot_speeds(own_speeds, slots))
         if capacity not in ideals:
