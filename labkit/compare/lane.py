@@ -15,7 +15,7 @@ from labkit.compare import timers
 from labkit.compare.lane_faults import LaneInjector
 from labkit.compare.lane_queues import LaneQueues
 from labkit.compare.load_routing import LoadRouter
-from labkit.compare.own_command import early_acks, mismatches
+from labkit.compare.own_command import UNSEEN_STARTS, early_acks, mismatches
 from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.compare.worker_pool import WorkerPool, check_entry
 from labkit.lab.fault_schedule import Fault
@@ -167,13 +167,7 @@ class Lane:
             "notes": self._notes,
         }
         if self._pool.kind == "command":
-            run.about["command"] = without_logins(self._pool.command)
-            self._caveats[:0] = mismatches(
-                self.strategy, self._pool.command, self._planned, run.ledger.routing.roster
-            )
-            self._caveats += early_acks(self.strategy, run.ledger.spans(), plan.tasks)
-            if not self._pace:
-                run.about["speeds"] = dict.fromkeys(self._names, 1.0)
+            self._record_command(run)
         if self._caveats:
             run.about["caveats"] = self._caveats
         if plan.is_random:
@@ -183,6 +177,18 @@ class Lane:
         if plan.focus:
             run.about["focus"] = plan.focus
         self.result = Result.from_run(run)
+
+    def _record_command(self, run: Run) -> None:
+        """Record the user's command, and where the tap's view of it differs from the label or is incomplete."""
+        command = self._pool.command
+        attempts = run.ledger.spans()
+        run.about["command"] = without_logins(command)
+        self._caveats[:0] = mismatches(self.strategy, command, self._planned, run.ledger.routing.roster)
+        self._caveats += early_acks(self.strategy, attempts, self._plan.tasks)
+        if any(attempt.redelivered for attempt in attempts):
+            self._notes.append(UNSEEN_STARTS)
+        if not self._pace:
+            run.about["speeds"] = dict.fromkeys(self._names, 1.0)
 
     def _producer_settings(self) -> dict[str, Any]:
         layout = self._entry.layout

@@ -23,6 +23,10 @@ PLACEHOLDER = re.compile(r"\{(\w+)\}")
 FILLED_IN = ("queue", "prefetch", "name")  # ``Lab.program`` fills in the worker's name
 EARLY_ACK_SHARE = 0.1  # of the time that a worker needs for as much work later on
 MIN_TASK_SECONDS = 0.05  # with shorter tasks, an early ack can't be told from noise
+INSTANT_ACK = 0.01  # seconds that a round trip through the tap can take without any work
+UNSEEN_STARTS = (
+    "The lab can't see whether your command had begun a requeued task, so waits may be longer than shown."
+)
 
 
 def command_words(command: str, queue: str, prefetch: int | None = None) -> list[str]:
@@ -103,7 +107,7 @@ def early_acks(strategy: Strategy, attempts: Iterable[Span], tasks: Iterable[Tas
     for attempt in sorted(attempts, key=lambda attempt: attempt.ended):
         if attempt.how in ("acknowledged", "held") and costs.get(attempt.task_id):
             by_worker.setdefault(attempt.worker, []).append(attempt)
-    findings = [_began_with_early_ack(own, costs) for own in by_worker.values() if len(own) > 1]
+    findings = [_acks_early(own, costs) for own in by_worker.values() if len(own) > 1]
     if not findings or not all(findings):
         return []
     reason = (
@@ -113,12 +117,14 @@ def early_acks(strategy: Strategy, attempts: Iterable[Span], tasks: Iterable[Tas
     return [warning(strategy, reason)]
 
 
-def _began_with_early_ack(attempts: Sequence[Span], costs: Mapping[str, float]) -> bool:
-    """Only the first ack gives such a worker away, because each later one waits for the previous task."""
+def _acks_early(attempts: Sequence[Span], costs: Mapping[str, float]) -> bool:
+    """Return True if all acks were instant, or if the first was and each later one waited for the previous task."""
     first, *later = attempts
     seconds = sum(
         attempt.ended - max(attempt.delivered, previous.ended) for previous, attempt in pairwise(attempts)
     )
+    if (seconds + first.ended - first.delivered) / len(attempts) < INSTANT_ACK:
+        return True
     expected = costs[first.task_id] * seconds / sum(costs[attempt.task_id] for attempt in later)
     return expected >= MIN_TASK_SECONDS and first.ended - first.delivered < EARLY_ACK_SHARE * expected
 

@@ -2,6 +2,7 @@
 
 import json
 import pickle
+import sys
 from dataclasses import dataclass, fields
 from itertools import accumulate
 
@@ -14,7 +15,7 @@ from labkit.clients import Retries
 from labkit.clients.worker_settings import WorkerSettings, options
 from labkit.compare import STRATEGIES, Fault, plan_comparison, simulate, study
 from labkit.compare import support_table as table
-from labkit.compare.own_command import command_words, early_acks, mismatches
+from labkit.compare.own_command import UNSEEN_STARTS, command_words, early_acks, mismatches
 from labkit.compare.strategy import UndefinedStrategy, _label_part, built_in_class, with_settings
 from labkit.compare.worker_pool import check_plan
 from labkit.errors import UsageError
@@ -253,6 +254,29 @@ def test_a_worker_that_acknowledges_first_is_told_from_one_that_does_not(costs, 
         for task, ack in zip(workload, acks, strict=True)
     ]
     assert len(early_acks(Strategy(), attempts, workload)) == acks_first
+
+
+def test_a_worker_that_acknowledges_everything_immediately_is_doubted():
+    workload = tasks.equal(6, cost=5)
+    attempts = [
+        Span(task.id, "Ada", 0, 0, 0.003 * number, "held", False, 0)
+        for number, task in enumerate(workload, 1)
+    ]
+    assert len(early_acks(Strategy(), attempts, workload)) == 1
+
+
+def test_a_requeued_task_casts_doubt_on_the_waits_of_a_command(lab):
+    program = (
+        "import os, sys, pika; channel = pika.BlockingConnection(pika.URLParameters(os.environ['AMQP_URL'])).channel();"
+        "channel.basic_consume(sys.argv[1], lambda channel, method, *_:"
+        " (channel.basic_ack if method.redelivered else channel.basic_nack)(method.delivery_tag));"
+        "channel.start_consuming()"
+    )
+    (result,) = lab.compare(["prefetch=3"], [1], 1, command=f'"{sys.executable}" -c "{program}"', loads=False)
+    assert (result.done, result.redelivered) == (1, 1)
+    assert UNSEEN_STARTS in result.run.about["notes"]
+    (caveat,) = result.run.about["caveats"]
+    assert "no prefetch limit instead of prefetch 3" in caveat
 
 
 def test_the_ideal_time_follows_a_pace_from_settings_for():

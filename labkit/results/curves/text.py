@@ -212,7 +212,7 @@ def hints(curves: Curves) -> Iterator[str]:
 def warnings(curves: Curves) -> Iterator[str]:
     """Yield a sentence about each kind of point whose value can't be taken as it is."""
     if overloaded := _affected(curves, lambda point: not point.settles):
-        yield f"The backlog was still growing for {overloaded}, so longer runs would have longer waits."
+        yield f"The backlog was still growing for {overloaded}, so longer runs may have longer waits."
     if incomplete := _affected(curves, lambda point: not point.complete):
         most = plural(int(curves.samples["missing"].max()), "task")
         share = "Some tasks" if curves.summary else f"Up to {most} per run"
