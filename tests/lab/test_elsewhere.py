@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pika
 import pytest
+from pika.channel import Channel
 from support.waiting import until
 
 from labkit import tasks
@@ -340,7 +341,40 @@ def test_one_late_answer_from_the_broker_does_not_prove_that_nothing_more_will_h
     monkeypatch.setattr(MissingTasks, "ready_messages", ready_messages)
     monkeypatch.setattr(MissingTasks, "record", lambda *_: None)
     lab.finish()
-    assert checks == [0.0, 0.0, 2 * completion.IDLE_TIME]
+    # After the stall come a new check and the recount that confirms it.
+    assert checks == [0.0, 0.0, 2 * completion.IDLE_TIME, 2 * completion.IDLE_TIME]
+
+
+def test_a_task_that_a_polling_worker_fetches_right_after_the_count_is_waited_for(lab, monkeypatch):
+    consumer_expected = completion._consumer_expected
+    basic_get = Channel.basic_get
+    wait = completion._wait
+    counted = threading.Event()
+    done_after_waiting = []
+
+    def wait_and_count(session, experiment, *args, **kwargs):
+        notes = wait(session, experiment, *args, **kwargs)
+        done_after_waiting.append(experiment.ledger.counts().done)
+        return notes
+
+    def get_after_the_count(channel, name, *args, **kwargs):
+        basic_get(channel, name if counted.is_set() else empty_queue, *args, **kwargs)
+
+    def slow_check(session, experiment):
+        counted.set()
+        until(lambda: session.depth(queue)[0] == 0, "the worker to fetch the task")
+        return consumer_expected(session, experiment)
+
+    monkeypatch.setattr(Channel, "basic_get", get_after_the_count)
+    monkeypatch.setattr(completion, "_consumer_expected", slow_check)
+    monkeypatch.setattr(completion, "_wait", wait_and_count)
+    queue = lab.queue("work")
+    empty_queue = lab.queue("empty")
+    lab.workers(1, queue, poll_interval=0.02, seconds_per_dot=1, loads=False)
+    lab.publish(queue, tasks.equal(1, 1))
+    lab.finish(timeout=TIMEOUT)
+    assert counted.is_set()
+    assert done_after_waiting == [1]
 
 
 def test_a_task_that_is_published_while_the_lab_checks_for_work_is_waited_for(lab, monkeypatch):
