@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from labkit.base import paths
 from labkit.base.log import ignoring
+from labkit.base.words import without_logins
 from labkit.compare import Comparison, Result, Strategy, measure, save
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
@@ -37,7 +38,8 @@ class SavedComparison(NamedTuple):
             if self.settings is not None:
                 data = self.settings.to_dict() | {"happened": [vars(fault) for fault in self.happened]}
                 (draft / SETTINGS_FILE).write_text(json.dumps(data, indent=1), encoding="utf-8")
-                (draft / "program.py").write_text(self.settings.code(self.happened), encoding="utf-8")
+                program = without_logins(self.settings.code(self.happened))
+                (draft / "program.py").write_text(program, encoding="utf-8")
         return folder
 
 

@@ -8,6 +8,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from labkit.base import checks
+from labkit.base.words import without_logins
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
@@ -437,6 +438,7 @@ class Settings:
     def to_dict(self) -> dict[str, Any]:
         """Return the settings as a dict that can be saved as JSON."""
         saved = {SAVED_KEYS.get(name, name): value for name, value in asdict(self).items()}
+        saved["command"] = without_logins(self.command)
         # Without this key, earlier releases can still open a saved race.
         if not self.simulated:
             del saved["simulated"]
