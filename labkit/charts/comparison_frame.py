@@ -20,6 +20,7 @@ from labkit.results.phrases import one_line
 
 COMPACT_SIZE = (8.75, 3.125)  # inches: 840 by 300 CSS pixels
 FROM_WORKERS = "the workers' own records"
+FROM_TAP = "the tap"
 FROM_API = "RabbitMQ's management API"
 FROM_MODEL = "the lab's model of RabbitMQ"
 MAX_CAVEAT_LINES = 3
@@ -81,8 +82,11 @@ def framed(comparison: Comparison, title: str, sentence: str, source: str, targe
         workloads = [f"{name} ({size}, {team})", f"{name} ({size})", name]
     else:
         workloads = [f"{size}, {team}"]
+    ran_command = [bool(result.facts.conditions.command) for result in comparison]
     if comparison.simulated:
         source = FROM_MODEL
+    elif source == FROM_WORKERS and any(ran_command):
+        source = FROM_TAP if all(ran_command) else f"{FROM_TAP} and {FROM_WORKERS}"
     notes = [f"{workload} · Source: {source}" for workload in workloads]
     room = chart.width - FOOTNOTE_MARGIN
     chart.footnote(next((note for note in notes if width_of(note) <= room), notes[0]))

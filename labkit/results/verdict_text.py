@@ -23,6 +23,7 @@ LARGE_GAP = 1.25  # the ratio between two times from which a title mentions them
 MAY_BE_CHANCE = "; the difference may be chance"
 CANNOT_TELL = "the lab can't tell which strategy is better"
 NOTHING_LOST = "Nothing was lost. "
+TIE = "It's a tie"
 NOT_THE_SETTINGS = "Check the warning before you use this result to judge the labeled settings."
 
 
@@ -56,8 +57,8 @@ def _labeled(verdict: Verdict, text: str) -> str:
     """Start the text by saying so if it rests on the model or on a command's acks, rather than on observed work."""
     simulated = [result.facts.conditions.simulated for result in verdict.results]
     if circumstances.about_text(verdict.results, "command"):
-        # Work that was lost after its ack leaves no trace.
-        text = f"Judging by acks: {text.replace(NOTHING_LOST, '')}"
+        is_tie = text.startswith(TIE)
+        text = f"Judging by acks, {text[0].lower()}{text[1:]}" if is_tie else f"Judging by acks: {text}"
     if not any(simulated):
         return text
     return f"{SIMULATED if all(simulated) else 'Partly simulated'}: {text}"
@@ -334,7 +335,7 @@ def _tie(verdict: Verdict) -> Iterator[str]:
     if verdict.incomplete:
         yield capitalized(alike)
     else:
-        yield f"It's a tie: {'nothing was lost, and ' if _is_reassuring(verdict) else ''}{alike}"
+        yield f"{TIE}: {'nothing was lost, and ' if _is_reassuring(verdict) else ''}{alike}"
     if measure is not TOTAL_TIME:
         yield f"{_all_alike(TOTAL_TIME, verdict.complete, 'They')} overall"
     # Strategies that didn't run as labeled may tie only because they ran alike.
@@ -481,6 +482,8 @@ def _named_values(measure: Measure, results: Sequence[Result]) -> str:
 
 def _is_reassuring(verdict: Verdict) -> bool:
     """Return True if the question was whether tasks get lost, and the records are whole enough to answer no."""
+    if circumstances.about_text(verdict.results, "command"):
+        return False  # work that a command loses after its ack leaves no trace
     return verdict.focus == "safety" and not any(result.facts.counts.problems for result in verdict.results)
 
 

@@ -210,6 +210,17 @@ def test_without_the_api_the_totals_come_from_the_workers_and_the_chart_says_so(
     assert "Source: the workers' own records" in all_text(chart)
 
 
+@pytest.mark.parametrize("commands", [("", ""), ("run", ""), ("run", "run")])
+def test_the_tap_is_the_source_of_a_commands_times(commands):
+    results = [
+        simulated(name, workload(1, 1), 2, about={"command": command})
+        for name, command in zip("ab", commands, strict=True)
+    ]
+    source = all_text(charts.comparison(results)).partition("Source:")[2]
+    assert ("the tap" in source) == any(commands)
+    assert ("own records" in source) == (not all(commands))
+
+
 def test_a_comparison_without_results_has_charts_that_say_so():
     for draw in charts.comparison_charts(Comparison(())).values():
         assert draw().title == "There is nothing to compare yet"

@@ -226,6 +226,12 @@ def test_the_acks_of_a_command_do_not_prove_that_nothing_was_lost():
     assert "Nothing was lost" not in comparison.text
 
 
+@pytest.mark.parametrize("command", ["", "run"])
+def test_a_tie_rules_out_losses_only_if_the_work_was_observed(command):
+    comparison = with_about(took(2.0, 2.0), {**crash(), "command": command})
+    assert ("nothing was lost" in comparison.text.lower()) == (not command)
+
+
 def test_a_stop_is_not_called_graceful_because_a_program_may_die_of_it():
     stop = {"faults": [{"what": "stop", "worker": "worker-1", "after": 0.5}]}
     text = with_about(took(2.0, 3.0), stop, stop).text
