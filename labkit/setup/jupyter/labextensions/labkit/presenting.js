@@ -95,8 +95,10 @@ function addBar(commands) {
 }
 
 export function addPresenting(app) {
-  const href = new URL("slides.css", import.meta.url);
-  document.head.append(Object.assign(document.createElement("link"), { rel: "stylesheet", href }));
+  for (const name of ["slides.css", "large_type.css"]) {
+    const href = new URL(name, import.meta.url);
+    document.head.append(Object.assign(document.createElement("link"), { rel: "stylesheet", href }));
+  }
   resumeAfterReloads(app.commands);
   const status = addBar(app.commands);
   function showStatus() {

@@ -8,6 +8,7 @@ import { SAVED_OUTPUT, autosave, recallPlace, rememberPlace } from "./slide_memo
 const STATUS_INTERVAL = 300; // milliseconds; there is no signal for a change in a widget, such as Restart RabbitMQ
 const OVERLAP = 0.2; // the share of the screen that stays visible when a tall slide scrolls on
 const MIN_HIDDEN = 12; // pixels below the screen's edge that are worth scrolling for
+const LECTURE = "labkit-lecture"; // the class of a presented notebook that has `labkit.lecture` in its metadata
 
 function isCode(cell) {
   return cell.model.type === "code";
@@ -52,6 +53,8 @@ export class SlideShow {
     this.commands = commands;
     this.notebook = notebook;
     this.onChange = onChange;
+    this.isLecture = notebook.model.getMetadata("labkit")?.lecture === true;
+    notebook.toggleClass(LECTURE, this.isLecture);
     this.fit = fitSlides(notebook);
     this.isEditing = false;
     this.isClosed = false;
@@ -84,6 +87,7 @@ export class SlideShow {
     clearInterval(this.timer);
     rememberPlace(this.panel, null);
     this.fit.stop();
+    this.notebook.removeClass(LECTURE);
     this.notebook.stateChanged.disconnect(this.onStateChanged, this);
   }
 
@@ -151,6 +155,8 @@ export class SlideShow {
     const cell = this.cells.find(needsRun);
     const scroller = scrollerOf(this.notebook);
     if (this.cells.map(brokerState).includes("restarting")) return;
+    // An impatient key press would skip the animation.
+    if (this.isLecture && this.cells.some(isRunning)) return;
     if (this.restartButton) {
       this.restartButton.click();
     } else if (cell) {
@@ -162,8 +168,8 @@ export class SlideShow {
       this.display(this.nextChart);
     } else {
       this.move(1);
-      // A slide that starts with a folded cell would be blank until that cell runs.
-      const [first] = this.cells;
+      // A slide that starts with a folded cell would be blank until that cell runs. In a lecture, text may come first.
+      const first = this.isLecture ? this.cells.find(needsRun) : this.cells[0];
       if (first?.inputHidden && needsRun(first)) this.run(first);
     }
   }
