@@ -1,11 +1,12 @@
-"""Record the stills that open the recaps of lessons 00 to 05, by running each lesson's own cells."""
+"""Record the stills that open the recaps of lessons 00 to 05, and the lecture's, by running their own cells."""
 
 import base64
 import io
 import re
 import tempfile
 from collections.abc import Collection
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from pathlib import Path
 
 import nbformat
 from nbclient import NotebookClient
@@ -79,22 +80,90 @@ STILLS = {
         chart="charts.loads([unlimited, limited])",
     ),
 }
+# By the name of the file, without "lecture-"
+LECTURE_STILLS = {
+    "picture": Still(
+        ("picture-run",), "run.counts.done == 4", landmark="working", offsets={"After Ada starts": 2}
+    ),
+    "round-robin": Still(
+        ("round-robin-run",),
+        "round(run.makespan) == 24",
+        landmark="working",
+        offsets={"After 10 seconds": 10},
+    ),
+    "lost": Still(
+        ("lost-run",), "run.counts.lost == 3", landmark="crashed", offsets={"After Ben crashes": 1.8}
+    ),
+    "manual-ack": Still(
+        ("manual-ack-run",),
+        "len(run.ledger.finished_by('Ada')) == 7",
+        landmark="crashed",
+        offsets={"After Ben crashes": 4},
+    ),
+    "durability": Still(
+        ("durability-run",),
+        "not survived.recorded and sum(result.kept or 0 for result in survived.values()) == 3",
+        landmark="gone",
+        offsets={"After the restart": 60},
+    ),
+    "fair": Still(
+        ("fair-run",),
+        "[round(run.makespan) for run in runs] == [24, 16]",
+        landmark="prefetch 1",
+        offsets={"With prefetch 1": 5},
+    ),
+}
 
 
-def record_stills(numbers: Collection[str]) -> None:
-    """Save the stills of these lessons, or of all if there are no numbers, where their recaps link to."""
-    for number in numbers or STILLS:
-        still = STILLS[number]
-        (path,) = NOTEBOOKS.glob(f"{number}_*.ipynb")
-        sources = {cell.id: cell.source for cell in nbformat.read(path, as_version=4).cells}
-        shown = run_cells(sources, still)
-        frames = [base64.b64decode(shown["image/png"])] if still.chart else capture_moments(shown, still)
-        (target,) = re.findall(r"images/\S+\.png", sources["recap"])
-        stack(frames).save(NOTEBOOKS / target, optimize=True)
+def record_stills(names: Collection[str]) -> None:
+    """Save the stills of these lessons, such as "02" or "lecture", or of all if there are no names."""
+    for name in names or [*STILLS, "lecture"]:
+        if name == "lecture":
+            record_lecture()
+        else:
+            record_recap(name)
 
 
-def run_cells(sources: dict[str, str], still: Still) -> dict[str, str]:
-    """Run a still's cells in a kernel, and return its chart or animation by media type."""
+def record_recap(number: str) -> None:
+    """Save a lesson's still where its recap links to."""
+    still = STILLS[number]
+    (path,) = NOTEBOOKS.glob(f"{number}_*.ipynb")
+    sources = sources_in(path)
+    outputs = run_cells(sources, still)
+    frames = [chart_in(outputs)] if still.chart else capture_moments(first_with("lk-film", outputs), still)
+    (target,) = re.findall(r"images/\S+\.png", sources["recap"])
+    stack(frames).save(NOTEBOOKS / target, optimize=True)
+
+
+def record_lecture() -> None:
+    """Save a frame of each of the lecture's experiments, and the load chart of the same run if the topic has one."""
+    sources = sources_in(NOTEBOOKS / "lecture.ipynb")
+    for topic, still in LECTURE_STILLS.items():
+        chart = sources.get(f"{topic}-chart", "")
+        outputs = run_cells(sources, replace(still, chart=chart))
+        frames = capture_moments(first_with("lk-film", outputs), still)
+        stack(frames).save(NOTEBOOKS / f"images/lecture-{topic}.png", optimize=True)
+        if chart:
+            stack([chart_in(outputs)]).save(NOTEBOOKS / f"images/lecture-{topic}-load.png", optimize=True)
+
+
+def sources_in(path: Path) -> dict[str, str]:
+    """Return the source of each of a notebook's cells, by its ID."""
+    return {cell.id: cell.source for cell in nbformat.read(path, as_version=4).cells}
+
+
+def first_with(css_class: str, outputs: list[dict[str, str]]) -> dict[str, str]:
+    """Return the first output whose HTML has this class."""
+    return next(output for output in outputs if css_class in output.get("text/html", ""))
+
+
+def chart_in(outputs: list[dict[str, str]]) -> bytes:
+    """Return the first chart among these outputs as a PNG file."""
+    return base64.b64decode(first_with("lk-chart", outputs)["image/png"])
+
+
+def run_cells(sources: dict[str, str], still: Still) -> list[dict[str, str]]:
+    """Run a still's cells in a kernel, and return the outputs of the last one and of its chart, by media type."""
     steps = [sources[cell_id] for cell_id in ("setup", *still.cell_ids)]
     if still.chart:
         steps.append(still.chart)
@@ -102,9 +171,8 @@ def run_cells(sources: dict[str, str], still: Still) -> dict[str, str]:
     notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(code) for code in steps + ending])
     with tempfile.TemporaryDirectory() as folder:
         NotebookClient(notebook, resources={"metadata": {"path": folder}}).execute()
-    wanted = "lk-chart" if still.chart else "lk-film"
-    outputs = [output.get("data", {}) for output in notebook.cells[len(steps) - 1].outputs]
-    return next(dict(output) for output in outputs if wanted in output.get("text/html", ""))
+    cells = notebook.cells[len(still.cell_ids) : len(steps)]
+    return [dict(output.get("data", {})) for cell in cells for output in cell.outputs]
 
 
 def capture_moments(shown: dict[str, str], still: Still) -> list[bytes]:

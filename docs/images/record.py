@@ -1,6 +1,6 @@
 """Record the main pictures from a real run: ``.venv/bin/python docs/images/record.py``.
 
-Add ``stills`` to record only the lessons' stills, or ``stills 02`` for one of them.
+Add ``stills`` to record only the lessons' stills, or ``stills 02`` or ``stills lecture`` for one notebook's.
 It needs Chromium on the PATH, and Playwright, which ``python3 -m labkit test`` installs.
 """
 

@@ -1,4 +1,4 @@
-"""Create a course with the core lessons, the playground, and an example of a new lesson and a scenario."""
+"""Create a course with the core lessons, the lecture, the playground, and an example of a new lesson and a scenario."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ GITIGNORE = ".ipynb_checkpoints/\n.kept/\n__pycache__/\nbackups/\nruns/\n"
 def create_course(folder: Path) -> None:
     """Fill a new or empty folder. Raises UsageError if it can't be written."""
     notebooks = [path for number in CORE_LESSONS for path in NOTEBOOKS.glob(f"{number}_*.ipynb")]
-    notebooks.append(NOTEBOOKS / "playground.ipynb")
+    notebooks += [NOTEBOOKS / "lecture.ipynb", NOTEBOOKS / "playground.ipynb"]
     omitted = omitted_lessons(notebooks)
     try:
         shutil.copytree(NOTEBOOKS / "images", folder / "images", copy_function=shutil.copyfile)

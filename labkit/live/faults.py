@@ -18,6 +18,7 @@ from labkit.lab import Lab
 
 LESSON = re.compile(r"(\d\d)[a-z]?")  # the name of a lesson's lab: "03", "03b"
 FIRST_LESSON_WITH_KILL = 2
+LECTURE = "lecture"  # its lab's name; it leaves faults to the hands-on panel on its last slide
 
 
 def chosen_faults(faults: Iterable[str]) -> list[str]:
@@ -31,6 +32,8 @@ def offered(lab: Lab, faults: Iterable[str] | None) -> list[str] | None:
     """Return the given faults, or else those that the lab's lesson has introduced; None outside the lessons."""
     if faults is not None:
         return chosen_faults(faults)
+    if lab.lesson == LECTURE:
+        return []
     lesson = LESSON.fullmatch(lab.lesson)
     if lesson is None:
         return None

@@ -177,10 +177,10 @@ def test_the_overview_shows_a_lessons_minutes_and_no_other_number(line, minutes,
 
 
 def test_in_a_class_each_lesson_that_restarts_the_broker_gets_a_private_one(course):
-    assert lessons_with_own_broker() == ["04", "08", "09", "10", "11", "12"]
+    assert lessons_with_own_broker() == ["04", "08", "09", "10", "11", "12", "lecture"]
     shutil.copy(course / "04_durability.ipynb", course / "30_neustart.ipynb")
     edit(course, "30", setup=[('Lab("04")', "Lab('30')")])
-    assert lessons_with_own_broker()[-1] == "30"
+    assert "30" in lessons_with_own_broker()
     assert lessons_with_own_broker(waits_for_restarts=True) == ["09", "10"]
 
 

@@ -7,7 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit.course import originals
-from labkit.exercises.lesson_05.answers import _nearest_option
+from labkit.exercises.lesson_05.answers import TOTAL_TIMES
+from labkit.exercises.shared.total_times import nearest_option
 from labkit.lesson.reworded_options import option_for
 
 LATE = ["10 each", "Ada 11, Ben 9", "Ada 20, Ben none", "Ada none, Ben 20"]
@@ -86,4 +87,4 @@ def test_an_outcome_stays_unmatched_if_the_evidence_is_against_its_position(outc
     ],
 )
 def test_lesson_05_compares_its_time_with_the_teachers_options(seconds, options, outcome):
-    assert _nearest_option(seconds, options) == outcome
+    assert nearest_option(seconds, options, TOTAL_TIMES) == outcome

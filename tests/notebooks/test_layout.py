@@ -10,7 +10,16 @@ from collections import defaultdict
 import nbformat
 import pytest
 from support.kernels import core
-from support.lessons import FOLDER, LESSONS, MAIN_PATH, NOTEBOOKS, NUMBERED, named, number_of
+from support.lessons import (
+    FOLDER,
+    LESSONS,
+    MAIN_PATH,
+    NOTEBOOKS,
+    NUMBERED,
+    WITH_PREDICTIONS,
+    named,
+    number_of,
+)
 
 from labkit.course.originals import as_original
 from labkit.lesson.lesson_file import HEADING, OUTCOME, find_lesson
@@ -138,7 +147,7 @@ def test_claims_and_outcomes_are_in_folded_cells(path):
             assert cell.source.startswith(("# ", *WRITES)), cell.id
 
 
-@pytest.mark.parametrize("path", named(LESSONS))
+@pytest.mark.parametrize("path", named(WITH_PREDICTIONS))
 def test_the_text_below_an_outcome_is_folded_or_begins_with_a_heading(path):
     """Otherwise it would explain the outcome while the question is still open."""
     cells = nbformat.read(path, as_version=4).cells
@@ -148,7 +157,7 @@ def test_the_text_below_an_outcome_is_folded_or_begins_with_a_heading(path):
             assert text.source.startswith(("#", "<details>")), text.id
 
 
-@pytest.mark.parametrize("path", named(LESSONS))
+@pytest.mark.parametrize("path", named(WITH_PREDICTIONS))
 def test_the_code_behind_a_prediction_is_folded(path):
     for cell in cells_of(path, "code"):
         assert folded(cell) or "lesson.predict(" not in cell.source, cell.id
@@ -215,7 +224,7 @@ def test_a_lesson_has_its_parts_in_their_order(path):
     assert cells[-1].source.startswith("lab.close()")
 
 
-@pytest.mark.parametrize("path", named(LESSONS))
+@pytest.mark.parametrize("path", named(WITH_PREDICTIONS))
 def test_a_section_needs_no_other_one_and_leaves_the_set_up_as_it_is(path):
     cells = nbformat.read(path, as_version=4).cells
     set_up, *others = [cell for cell in cells if cell.cell_type == "code"]

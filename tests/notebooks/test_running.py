@@ -7,7 +7,7 @@ from support.cell_log import run_from_top_to_bottom
 from support.core_load_charts import CHART_CELL, CHARTED, check_load_chart
 from support.kernels import sections_with
 from support.lesson_checks import check_cells, check_outputs, skip_unless_possible
-from support.lessons import LESSONS, MAIN_PATH, NOTEBOOKS, named, number_of
+from support.lessons import MAIN_PATH, NOTEBOOKS, WITH_PREDICTIONS, named, number_of
 from support.picture_labels import unexplained_labels
 
 from labkit.base.machine_load import LoadWatch
@@ -30,6 +30,7 @@ ASSERTIONS = {  # code to run at the end of a cell, by notebook and cell ID
     },
 }
 PRINTED = {
+    "lecture": {f"{topic}-chart": "image/png" for topic in ("round-robin", "lost", "manual-ack", "fair")},
     "05c_build_the_lab_yourself": {"compare": "image/png", "failure-run": "Threads left over: 0"},
     "ready_for_work": {
         "work": "raise PermanentError",
@@ -60,7 +61,7 @@ def test_a_notebook_runs_in_a_kernel(path, broker, tmp_path, request):
         if cell is chart:
             check_load_chart(number_of(path), client, tmp_path, machine)
 
-    repeated = undecided.cells_to_repeat(request.node) if path in LESSONS else ()
+    repeated = undecided.cells_to_repeat(request.node) if path in WITH_PREDICTIONS else ()
     only = sections_with(repeated, notebook) if repeated else None
     with LoadWatch() as machine:
         name = f"undecided sections of {path.name}" if repeated else path.name

@@ -10,7 +10,7 @@ from labkit.lesson.handout.executed_notebook import checks_in
 from support.changed_lessons import YOUR_VERSION, text_of
 from support.core_load_charts import CHARTED
 from support.kernels import core
-from support.lessons import LESSONS, number_of
+from support.lessons import WITH_PREDICTIONS, number_of
 from support.prediction_options import mismatches
 
 RESTARTS = re.compile(r"lab\.(restart|kill)_(broker|node)\(")
@@ -46,7 +46,7 @@ def check_cells(path, notebook):
         shown = text_of(cell) if cell.cell_type == "code" else ""
         # In a lesson that is mistaken for a changed one, the self-checks can't fail.
         assert NOT_READY not in shown and YOUR_VERSION not in shown, f"{cell.id}: {shown}"
-    if path in LESSONS:
+    if path in WITH_PREDICTIONS:
         assert any(checks_in(output) for cell in cells for output in cell.get("outputs", ())), (
             "no self-check ran"
         )

@@ -10,6 +10,8 @@ NUMBERED = [path for path in NOTEBOOKS if path.name[:2].isdigit()]
 # It builds one program without labkit, so it has no predictions, self-checks or independent sections.
 BUILD_LESSON = FOLDER / "05c_build_the_lab_yourself.ipynb"
 LESSONS = [path for path in NUMBERED if path != BUILD_LESSON]
+LECTURE = FOLDER / "lecture.ipynb"
+WITH_PREDICTIONS = [*LESSONS, LECTURE]
 
 
 def number_of(path):

@@ -46,7 +46,7 @@ hub:
               "LABKIT_BROKER": "remote",
               "LABKIT_AMQP_URL": f"amqp://{name}:{password}@{host}/{name}",
               "LABKIT_VHOST": ",".join(f"{spawner.user.name}{end}" for end in labs),
-              "LABKIT_ALONE": "04 08 09 10 11 12",  # these lessons start a broker in the learner's pod
+              "LABKIT_ALONE": "04 08 09 10 11 12 lecture",  # these start a broker in the learner's pod
           }
 
 

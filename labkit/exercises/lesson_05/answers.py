@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
-
 from labkit import lesson
 from labkit.base.words import plural, prefetch_limit
 from labkit.exercises import lesson_05
 from labkit.exercises.shared import shares
+from labkit.exercises.shared.total_times import nearest_option, time_compared
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
 from labkit.results.comparison import Comparison
-from labkit.results.pace import difference_in_work
 from labkit.results.run import Run
-from labkit.results.run_history import history_of
 from labkit.tasks.task import Task
+
+TOTAL_TIMES = ("about 8 seconds", "about 5 seconds", "about 3 seconds")
 
 
 def reveal_prefetch(
@@ -25,10 +23,10 @@ def reveal_prefetch(
     """Show the outcome for “The problem with taking turns”."""
     seconds = limited.makespan
     prediction.reveal(
-        _nearest_option(seconds, prediction.options),
+        nearest_option(seconds, prediction.options, TOTAL_TIMES),
         "RabbitMQ doesn't deliver to a worker that already has an unacknowledged task. The next task"
         " waits in the queue and goes to whichever worker becomes free first.",
-        measured=_time_compared(limited, unlimited),
+        measured=time_compared(limited, unlimited),
         restated=None,
     )
     long_tasks = {task.id for task in workload[0::2]}
@@ -48,34 +46,6 @@ def reveal_prefetch(
             "no task was done twice": (limited.counts.done_twice, 0),
         },
     )
-
-
-def _nearest_option(seconds: float, options: Sequence[str]) -> str:
-    """Return the option whose time is within 15%, or else the time itself."""
-    # A teacher's options may have other times, or spell the lab's times out.
-    for candidates in (options, ["about 8 seconds", "about 5 seconds", "about 3 seconds"]):
-        numbers = {option: re.search(r"\d+(?:[.,]\d+)?", option) for option in candidates}
-        times = {float(number[0].replace(",", ".")): option for option, number in numbers.items() if number}
-        close = [time for time in times if abs(seconds - time) <= 0.15 * time]
-        if close:
-            return times[min(close, key=lambda time: abs(seconds - time))]
-    return f"{seconds:.1f} seconds"
-
-
-def _time_compared(second: Run, first: Run) -> str:
-    """Return a sentence with both total times, or one that says why they can't be compared."""
-    difference = difference_in_work(first.facts, second.facts)
-    if any(run.counts.done < run.counts.total for run in (first, second)):
-        difference = "not every task is known to be done"
-    elif len(first.workers) != len(second.workers):
-        difference = (
-            f"the first had {plural(len(first.workers), 'worker')} and the second had {len(second.workers)}"
-        )
-    elif history_of(second.facts).early_acks:
-        difference = "the second run's acks came before the work was done"
-    if difference:
-        return f"The two runs' times aren't comparable, because {difference}."
-    return f"The second run took {second.makespan:.1f} seconds, compared with {first.makespan:.1f} for the first."
 
 
 def reveal_where(lab: Lab, prediction: Prediction, run: Run) -> None:
@@ -221,7 +191,7 @@ def reveal_compute(lab: Lab, prediction: Prediction, runs: list[Run], workload: 
         "Without a limit, one process gets all the long tasks while the other core sits idle. If only one"
         " core is free, there's nothing to gain. For CPU-bound work, run one process per core with a"
         " prefetch of 1.",
-        measured=_time_compared(limited, unlimited),
+        measured=time_compared(limited, unlimited),
         restated=None,
     )
     long_tasks = {task.id for task in workload[0::2]}

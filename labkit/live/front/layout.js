@@ -11,6 +11,7 @@ export const POOL_GAP = 9;  // px between a pool and its buffer
 const POOL_SHARE = 0.62;  // of the room for tasks on a card, at most
 const OUTLINE_SHARE = 0.55;  // of a queue that outlines may take up when the ready tasks need the room too
 const SLIM_OUTLINE = 16;     // px for one digit, where room is short
+const ROOMY_TUBE = 340;      // px from which a queue without workers has room for its whole note
 const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
 const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting"];
 
@@ -172,7 +173,7 @@ export class Layout {
     const down = this.scene.queues.length > 1 ? "down" : "RabbitMQ is down";
     const status = this.scene.down ? down : queue.gone ? "" : queueCounts(queue);
     // Next to workers there is only room for the name.
-    let note = workerArea ? (queue.name && "queue") : narrow ? queue.note.replace(" messages", "") : queue.note;
+    let note = workerArea ? (queue.name && "queue") : narrow || tube.w < ROOMY_TUBE ? queue.note.replace(" messages", "") : queue.note;
     if (queue.unacked && !state) {
       const spare = tube.w - 8 * queue.name.length - 7 * status.length - 20;
       note = [narrow && "outline: RabbitMQ's copy", note].find((text) => text && 6.6 * text.length <= spare) ?? "";

@@ -10,6 +10,7 @@ const CHART_IMAGE = ".jp-OutputArea-output > .lk-chart > img, .jp-RenderedImage 
 
 /** Return the elements of a cell's outputs that are charts. A chart stays with its cell's question or controls. */
 export function chartsOf(cell) {
+  if (cell.node.closest(".labkit-lecture")) return []; // its slides have room for their charts
   if (cell.hasClass(SAVED_OUTPUT) || cell.node.querySelector(".jupyter-widgets")) return [];
   return [...cell.node.querySelectorAll(".jp-OutputArea-child")].filter((output) => output.querySelector(CHART_IMAGE));
 }
