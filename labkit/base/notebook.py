@@ -50,15 +50,24 @@ def widget_advice(what: str) -> str:
     )
 
 
-def show_widget(widget: Any, text: str, markup: str, *, uses_anywidget: bool = True) -> None:
+def show_widget(
+    widget: Any,
+    text: str,
+    markup: str,
+    *,
+    uses_anywidget: bool = True,
+    metadata: dict[str, Any] | None = None,
+) -> None:
     """Show a widget. Its ``markup`` and ``text`` are for a saved notebook, and for a Jupyter that can't show it."""
     from IPython.display import display
 
     if "ipywidgets" in missing_widgets() or (uses_anywidget and missing_widgets()):
-        show(text, markup)
+        show(text, markup, metadata)
         show_note(widget_advice("the controls"))
         return
-    display({**widget._repr_mimebundle_(), "text/html": markup, "text/plain": text}, raw=True)
+    display(
+        {**widget._repr_mimebundle_(), "text/html": markup, "text/plain": text}, raw=True, metadata=metadata
+    )
 
 
 def heard_at_once(widget: Any) -> None:

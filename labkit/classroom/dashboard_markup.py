@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections import Counter
 from html import escape
+from pathlib import Path
 
+from labkit.base.package_files import read_text
 from labkit.base.words import plural
 from labkit.classroom.vote_count import Poll, Tally, has_state
 
 MAX_BARS = 8  # for typed answers; the rest are only counted
 MAX_EXERCISES = 8  # rows that fit on a projector; the export has all of them
 COLUMNS = {"right": "Solved", "wrong": "Not solved yet", "not attempted": "Not attempted"}  # by mark
+ANSWERS_STYLE = read_text(Path(__file__).with_name("answers.css"))
 
 
 def invitation(address: str, fingerprint: str) -> str:
@@ -28,15 +31,20 @@ def question(tally: Tally, poll: Poll | None, *, shown: bool) -> str:
     """Return a question and how many have answered; with ``shown`` also the answers, and the outcome once revealed."""
     if poll is None:
         return "<h1>No questions yet</h1><p>A question appears here when a learner reaches a prediction.</p>"
-    if poll.cells:
-        body = _table(poll, shown=shown)
-    elif shown:
-        body = _histogram(poll)
+    if shown:
+        body = answers(poll)
+    elif poll.cells:
+        body = _table(poll, shown=False)
     else:
         body = "<ul>" + "".join(f"<li>{escape(option)}</li>" for option in poll.options) + "</ul>"
     answered = f"{len(poll.answers)} of {len(tally.audience(poll))} answered"
     closed = " · voting is closed" if poll.closed else ""
     return f'<h1>{escape(poll.text)}</h1>{body}<p class="answered">{answered}{closed}</p>'
+
+
+def answers(poll: Poll) -> str:
+    """Return the answers as bars or as a table, and the outcome once revealed. ``ANSWERS_STYLE`` is their CSS."""
+    return _table(poll, shown=True) if poll.cells else _histogram(poll)
 
 
 def _table(poll: Poll, *, shown: bool) -> str:

@@ -48,7 +48,10 @@ class Page(JupyterHandler):
 
     @web.authenticated
     def get(self) -> None:
+        from labkit.classroom.dashboard_markup import ANSWERS_STYLE
+
         page = Path(__file__).with_suffix(".html").read_text(encoding="utf-8")
+        page = page.replace("/* answers.css */", ANSWERS_STYLE)
         self.set_header("Cache-Control", "no-store")  # the page contains the token
         self.finish(page.replace("XSRF_TOKEN", self.xsrf_token.decode()))
 

@@ -169,7 +169,12 @@ class JupyterLauncher:
 
 @contextlib.contextmanager
 def jupyterlab(
-    port: int | None, page: str = FIRST_PAGE, options: Sequence[str] = (), root: Path | None = None
+    port: int | None,
+    page: str = FIRST_PAGE,
+    options: Sequence[str] = (),
+    root: Path | None = None,
+    *,
+    voting_url: str = "",
 ) -> Iterator[JupyterLauncher]:
     """Run JupyterLab on loopback during this block, apart from the user's own Jupyter; then end it with its kernels."""
     state_directory()  # other users cannot read it
@@ -185,6 +190,7 @@ def jupyterlab(
         "JUPYTERLAB_WORKSPACES_DIR": str(HOME / "workspaces"),
         "JUPYTER_PREFER_ENV_PATH": "1",
         **jupyter_settings.VARIABLES,
+        jupyter_settings.VOTING_URL: voting_url,
         "PATH": os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)]),
     }
     command = [

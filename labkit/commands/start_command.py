@@ -12,18 +12,23 @@ import importlib
 import signal
 from collections.abc import Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from labkit.base.paths import hub_user
-from labkit.base.ports import port_free
+from labkit.base.ports import LOOPBACK, port_free
 from labkit.base.progress import say, say_if_possible, waiting
 from labkit.base.typed_commands import shell_word
 from labkit.base.words import listed
 from labkit.commands import arguments, presentation
+from labkit.commands.invalid_arguments import InvalidArgumentsError
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import current_course, supporting_files
 from labkit.setup.jupyter_settings import FIRST_PORT, lesson_page
 from labkit.setup.lesson_copies import Copies
+
+if TYPE_CHECKING:
+    from labkit.classroom.voting.server import VotingServer
 
 # Only the playground needs Voila's server extension, which takes a fifth of the server's start.
 WITHOUT_VOILA = "--ServerApp.jpserver_extensions=voila.server_extension=False"
@@ -51,10 +56,26 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="LESSON",
         help="show the lessons as slides for a projector, starting with LESSON (default: the first)",
     )
+    parser.add_argument(
+        "--vote", action="store_true", help="with --present, let the room vote on each prediction"
+    )
+    parser.add_argument(
+        "--lan",
+        action="store_true",
+        help="with --vote, let phones on your network reach the voting page (and nothing else) over plain HTTP",
+    )
 
 
 def run(args: argparse.Namespace) -> int:
     """Set the lab up, run the broker and JupyterLab, and return after Ctrl-C or SIGTERM."""
+    if args.lan and not args.vote:
+        raise InvalidArgumentsError(
+            "--lan only works with --vote.", do="Use --present LESSON --vote --lan, or omit --lan."
+        )
+    if args.vote and args.present is None:
+        raise InvalidArgumentsError(
+            "--vote only works with --present.", do="Add --present LESSON, or omit --vote."
+        )
     if hub_user():
         say("You're on a JupyterHub, so your browser may not be able to reach a second JupyterLab.")
         say("  → To take the lessons in the hub's own, press Ctrl-C and open them in mine/.")
@@ -63,16 +84,29 @@ def run(args: argparse.Namespace) -> int:
         return serve(args, "JupyterLab", lesson_page(), [WITHOUT_VOILA])
     page = lesson_page(args.present)  # before the installation, which can take minutes
     arguments.ensure_environment(args)
-    return serve(args, "JupyterLab", page, [WITHOUT_VOILA, *presentation.options(page)])
+    options = [WITHOUT_VOILA, *presentation.options(page)]
+    if not args.vote:
+        return serve(args, "JupyterLab", page, options)
+    from labkit.classroom.tls_proxy import own_address
+    from labkit.classroom.voting.server import voting_server
+
+    with voting_server(own_address() if args.lan else LOOPBACK) as voting:
+        return serve(args, "JupyterLab", page, options, voting=voting)
 
 
 def serve(
-    args: argparse.Namespace, name: str, page: str, options: Sequence[str] = (), root: Path | None = None
+    args: argparse.Namespace,
+    name: str,
+    page: str,
+    options: Sequence[str] = (),
+    root: Path | None = None,
+    *,
+    voting: VotingServer | None = None,
 ) -> int:
     """Do what ``run`` does, and open this ``page`` of JupyterLab's server, which is printed under ``name``.
 
     ``options`` are further options of the server. With a ``root``, it shows that folder instead of the learner's
-    copies. Raises SetupError if the server ends by itself.
+    copies. The slides report to the ``voting`` server. Raises SetupError if the server ends by itself.
     """
     if bootstrap.reason_to_rebuild() and bootstrap.missing([bootstrap.REQUIREMENTS]):
         _require_free(args.port)  # before the installation, which can take minutes
@@ -87,7 +121,10 @@ def serve(
                 Copies().refresh()
             _require_free(args.port)
             say("Starting JupyterLab and RabbitMQ…")
-            jupyter = undo.enter_context(jupyter_servers.jupyterlab(args.port, page, options, root))
+            voting_url = voting.slides_url if voting else ""
+            jupyter = undo.enter_context(
+                jupyter_servers.jupyterlab(args.port, page, options, root, voting_url=voting_url)
+            )
             # The broker's start needs these. They're slow to import, so that doesn't wait for the download.
             importlib.import_module("labkit.brokers")
             if not arguments.node_directory().exists():
@@ -108,6 +145,10 @@ def serve(
             say(f"\n  {name:<16}  {url}")
             if presentation.OWN_SETTINGS in options:
                 say(f"  Speaker notes     {presentation.notes_url(url, page)}")
+            if voting:
+                say(f"  Voting page       {voting.phone_url}")
+                if not args.lan:
+                    say("                    Only this computer can open it. Phones need --lan to connect.")
             say(f"  Management UI     {broker.management_url or 'unknown for this broker'}")
             if broker.password_file:
                 say(f"                    user {broker.username}; the password is in {broker.password_file}")

@@ -20,10 +20,17 @@ _STYLE = (
 )
 
 
-def ask(title: str, plain: str, widgets: Callable[[], list[Any]], static: str = "") -> None:
+def ask(
+    title: str,
+    plain: str,
+    widgets: Callable[[], list[Any]],
+    static: str = "",
+    metadata: dict[str, Any] | None = None,
+) -> None:
     """Show the card ``title`` with these widgets in a notebook, and print the text ``plain`` elsewhere.
 
-    Readers of the saved notebook, where no kernel runs, see the title and the HTML ``static``.
+    Readers of the saved notebook, where no kernel runs, see the title and the HTML ``static``. The output gets
+    the ``metadata``.
     """
     if not in_notebook():
         print(plain)
@@ -34,7 +41,7 @@ def ask(title: str, plain: str, widgets: Callable[[], list[Any]], static: str = 
     if not missing_widgets():
         inside.append(_answer_keys()())
     box = ipywidgets.VBox(inside, layout={"overflow": "visible"})
-    show_widget(box, plain, title + static, uses_anywidget=False)
+    show_widget(box, plain, title + static, uses_anywidget=False, metadata=metadata)
 
 
 @functools.cache

@@ -20,6 +20,8 @@ from labkit.lesson.reworded_options import option_for
 ASKED = "Predict: "
 # The key in an output's metadata that tells `labkit course` whether an outcome is one of the options.
 OUTCOME_KEY = "labkit_outcome"
+# The slides read both keys, to tell the phones in the room what is on screen.
+QUESTION_KEY = "labkit_question"
 
 # By question, until the outcome is known. A click on an answer selects the cell of the question, so that Shift+Enter
 # runs it once more: it must not forget the answer then.
@@ -179,7 +181,12 @@ class Prediction:
 
     def _ask(self) -> None:
         title = card("question", ASKED + html.escape(self.question))
-        ask(title, ASKED + self._plain(), self._all_widgets, self._static_html())
+        metadata = {QUESTION_KEY: {"text": self.question, **self._form()}}
+        ask(title, ASKED + self._plain(), self._all_widgets, self._static_html(), metadata)
+
+    def _form(self) -> dict[str, Any]:
+        """Return what a phone needs to offer the possible answers."""
+        return {"options": [*self.options]}
 
     def _plain(self) -> str:
         return as_text(self.question, self.options)
@@ -224,6 +231,14 @@ class Prediction:
         votes.send(kind, self.question, on_reply=self._note.show_reply, answer=answer, **choices)
 
 
+def number_text(answer: float, unit: str) -> str:
+    """Return a predicted or measured number with its unit, such as "1 task" or "1,200 tasks"."""
+    number = f"{answer:,.6g}" if isinstance(answer, float) else f"{answer:,}"
+    if answer == 1 and unit.isalpha() and len(unit) > len("ms"):
+        unit = unit.removesuffix("s")
+    return f"{number} {unit}".strip()
+
+
 class _Number(Prediction):
     """A prediction that is a number; it is right if it differs by at most ``within`` (a share of the outcome)."""
 
@@ -236,11 +251,10 @@ class _Number(Prediction):
             answer, str
         ):  # a changed experiment may not have a number as its outcome
             return super()._as_text(answer)
-        number = f"{answer:,.6g}" if isinstance(answer, float) else f"{answer:,}"
-        unit = self.unit
-        if answer == 1 and unit.isalpha() and len(unit) > len("ms"):
-            unit = unit.removesuffix("s")
-        return f"{number} {unit}".strip()
+        return number_text(answer, self.unit)
+
+    def _form(self) -> dict[str, Any]:
+        return {"unit": self.unit}
 
     def _unmatched(self, outcome: Any) -> list[str]:
         return [] if checks.is_number(outcome) else [str(outcome)]
@@ -311,8 +325,12 @@ class _Grid(Prediction):
             f"{row}, {column}: {answer[row, column]}" for row, column in cells if (row, column) in answer
         )
 
-    def _answered(self, problem: str = "") -> None:
+    def _form(self) -> dict[str, Any]:
         cells = [f"{row}, {column}" for row in self.rows for column in self.columns]
+        return {"cells": cells, "states": [*self.states]}
+
+    def _answered(self, problem: str = "") -> None:
+        cells = self._form()["cells"]
         filled = len(self.answer or {})
         status = f"You have filled in {filled} of {len(cells)}." if filled else ""
         self._note.show_answer(self._answer_text(), problem or status, complete=filled == len(cells))

@@ -13,6 +13,7 @@ LESSON_KERNEL = Path(__file__).with_name("jupyter")
 VARIABLES = {"JUPYTER_PATH": str(LESSON_KERNEL), "JUPYTER_CONFIG_PATH": str(LESSON_KERNEL)}
 FIRST_PAGE = f"lab/tree/{MINE.name}/{FIRST}"
 FIRST_PORT = 8888
+VOTING_URL = "LABKIT_VOTING_URL"  # the environment variable that tells a server where the slides report to
 
 
 def lesson_page(lesson: str = "") -> str:

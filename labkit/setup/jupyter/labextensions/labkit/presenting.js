@@ -95,7 +95,7 @@ function addBar(commands) {
 }
 
 export function addPresenting(app) {
-  for (const name of ["slides.css", "large_type.css"]) {
+  for (const name of ["slides.css", "large_type.css", "voting.css"]) {
     const href = new URL(name, import.meta.url);
     document.head.append(Object.assign(document.createElement("link"), { rel: "stylesheet", href }));
   }

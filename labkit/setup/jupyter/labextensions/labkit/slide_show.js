@@ -4,6 +4,7 @@ import { follow, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
 import { fitSlides } from "./slide_fit.js";
 import { chartsOf, layOut } from "./slide_layout.js";
 import { SAVED_OUTPUT, autosave, recallPlace, rememberPlace } from "./slide_memory.js";
+import { Voting, hasVoting } from "./voting.js";
 
 const STATUS_INTERVAL = 300; // milliseconds; there is no signal for a change in a widget, such as Restart RabbitMQ
 const OVERLAP = 0.2; // the share of the screen that stays visible when a tall slide scrolls on
@@ -52,7 +53,11 @@ export class SlideShow {
   constructor(commands, notebook, onChange) {
     this.commands = commands;
     this.notebook = notebook;
-    this.onChange = onChange;
+    this.voting = hasVoting ? new Voting(this) : null;
+    this.onChange = () => {
+      this.voting?.update();
+      onChange();
+    };
     this.isLecture = notebook.model.getMetadata("labkit")?.lecture === true;
     notebook.toggleClass(LECTURE, this.isLecture);
     this.fit = fitSlides(notebook);
@@ -62,7 +67,7 @@ export class SlideShow {
     this.seenCharts = new Set();
     this.panel = notebook.parent;
     this.session = this.panel.sessionContext;
-    this.timer = setInterval(onChange, STATUS_INTERVAL);
+    this.timer = setInterval(this.onChange, STATUS_INTERVAL);
     notebook.stateChanged.connect(this.onStateChanged, this);
     this.resume(recallPlace(this.panel));
   }
@@ -86,6 +91,7 @@ export class SlideShow {
     this.isClosed = true;
     clearInterval(this.timer);
     rememberPlace(this.panel, null);
+    this.voting?.close();
     this.fit.stop();
     this.notebook.removeClass(LECTURE);
     this.notebook.stateChanged.disconnect(this.onStateChanged, this);
@@ -140,6 +146,8 @@ export class SlideShow {
       hint = "Running…";
     } else if (this.restartButton) {
       hint = "Space: restart RabbitMQ";
+    } else if (this.voting?.hasHiddenVotes) {
+      hint = "Space: show the votes";
     } else if (this.cells.some(needsRun)) {
       hint = "Space: run the marked cell";
     } else if (this.nextChart) {
@@ -159,6 +167,9 @@ export class SlideShow {
     if (this.isLecture && this.cells.some(isRunning)) return;
     if (this.restartButton) {
       this.restartButton.click();
+    } else if (this.voting?.hasHiddenVotes) {
+      this.voting.showBars();
+      this.onChange();
     } else if (cell) {
       this.run(cell);
     } else if (scroller.scrollHeight - scroller.clientHeight - scroller.scrollTop > MIN_HIDDEN) {
@@ -174,8 +185,9 @@ export class SlideShow {
     }
   }
 
-  /** Go back one screen, which is a chart or a slide. */
+  /** Go back one screen, which is a QR code, a chart or a slide. */
   back() {
+    if (this.voting?.hideBars()) return;
     if (this.chart) {
       this.seenCharts.delete(this.chart);
       this.display(this.charts[this.charts.indexOf(this.chart) - 1]);

@@ -1,0 +1,44 @@
+"""Make the HTML that a question's slide gets: how to vote and how many have voted, or the bars."""
+
+from __future__ import annotations
+
+import functools
+from urllib.parse import urlsplit
+
+import segno
+
+from labkit.base.ports import LOOPBACK
+from labkit.base.words import plural
+from labkit.classroom import dashboard_markup
+from labkit.classroom.voting.room import Ballot
+
+
+def slide_state(ballot: Ballot | None, url: str) -> dict[str, object]:
+    """Return what ``voting.js`` needs to show this ballot, for a room whose page is at ``url``."""
+    if ballot is None:
+        return {"ballot": None}
+    votes = len(ballot.choices)
+    count = f"<b>{plural(votes, 'vote')}</b>"
+    if not ballot.is_open:
+        count += " · voting is closed"
+    footer = f'<p class="count">{count}</p>'
+    style = f"<style>.labkit-vote {{ {dashboard_markup.ANSWERS_STYLE} }}</style>"
+    return {
+        "ballot": ballot.id,
+        "open": ballot.is_open,
+        "votes": votes,
+        "invitation": _invitation(url, count),
+        "bars": style + dashboard_markup.answers(ballot.poll) + footer,
+    }
+
+
+def _invitation(url: str, count: str) -> str:
+    if urlsplit(url).hostname == LOOPBACK:
+        count += " · phones need --lan to connect"
+    address = url.removeprefix("http://")
+    return f'{_qr_code(url)}<div><p class="address">{address}</p><p class="count">{count}</p></div>'
+
+
+@functools.cache
+def _qr_code(url: str) -> str:
+    return segno.make_qr(url).svg_inline(omitsize=True, light="white", title="QR code for the voting page")

@@ -1,0 +1,129 @@
+// With --vote, tell the voting server what the slides show, and put its QR code or its bars next to the question.
+// The panel isn't one of the cell's outputs, so the room's key is never saved with the notebook.
+import { shownPrediction } from "./shown_prediction.js";
+
+const config = JSON.parse(document.getElementById("jupyter-config-data").textContent);
+const BARS_SHOWN = "labkit-bars-"; // followed by a ballot's id, in the session storage
+const ELSEWHERE = "<p>Another window has taken over the phones. Click here to get them back.</p>";
+const UNAVAILABLE = "<p>Voting is unavailable. Ask for a show of hands.</p>";
+
+export const hasVoting = Boolean(config.labkitVotingPath);
+
+// Requests go out one at a time, so that the server sees the slides in the order in which they were shown.
+let requests = Promise.resolve();
+
+/** Return the server's state (see labkit/classroom/voting/slide_panel.py), or null if it can't be reached. */
+function post(message) {
+  const headers = { Authorization: `token ${config.token}`, "Content-Type": "application/json" };
+  return fetch(config.labkitVotingPath, { method: "POST", headers, body: JSON.stringify(message) })
+    .then((response) => (response.ok ? response.json() : null))
+    .catch(() => null);
+}
+
+export class Voting {
+  constructor(show) {
+    this.show = show;
+    this.node = Object.assign(document.createElement("div"), { className: "labkit-vote" });
+    this.html = "";
+    this.prediction = null;
+    this.reported = ""; // only changes are reported, so that an idle second window doesn't take over the phones
+    this.ballot = null; // the id of the ballot that this window showed last
+    this.state = null;
+    this.pendingRequests = 0;
+    this.reportAgain = () => (this.reported = "");
+    this.node.onclick = this.reportAgain;
+    window.addEventListener("focus", this.reportAgain);
+  }
+
+  close() {
+    window.removeEventListener("focus", this.reportAgain);
+    this.update();
+  }
+
+  /** True if the next step is to show the bars. */
+  get hasHiddenVotes() {
+    return this.node.isConnected && this.node.dataset.view === "invitation" && this.state.votes > 0;
+  }
+
+  showBars() {
+    sessionStorage.setItem(BARS_SHOWN + this.ballot, "true");
+    this.draw();
+  }
+
+  /** Bring back the QR code. Return false if there are no bars to hide. */
+  hideBars() {
+    if (!this.node.isConnected || this.node.dataset.view !== "bars" || !this.state.open) return false;
+    sessionStorage.removeItem(BARS_SHOWN + this.ballot);
+    this.draw();
+    return true;
+  }
+
+  /** Report the slide if it has changed, or else fetch the latest count. */
+  update() {
+    const { show } = this;
+    const previous = this.prediction;
+    this.prediction = show.isClosed || show.notebook.isDisposed ? null : shownPrediction(show.notebook, show.cells);
+    if (!this.isAsking || this.prediction.cell !== previous?.cell) this.remove();
+    const slide = this.prediction?.slide;
+    const report = JSON.stringify(slide ? [slide, show.position] : null);
+    if (report !== this.reported) {
+      this.reported = report;
+      this.send(() => (slide ? { show: slide } : { leave: this.ballot }));
+    } else if (this.isAsking && !this.pendingRequests) {
+      this.send(() => ({}));
+    }
+  }
+
+  /** `compose` returns the message when its turn comes, because it may need the previous reply. */
+  send(compose) {
+    this.pendingRequests += 1;
+    requests = requests.then(async () => {
+      const message = compose();
+      const state = await post(message);
+      this.pendingRequests -= 1;
+      if (!state) {
+        this.reportAgain();
+      } else if (message.show) {
+        this.ballot = state.ballot;
+      } else if (message.leave) {
+        this.ballot = null;
+      }
+      if (this.pendingRequests) return;
+      this.state = state;
+      this.draw();
+    }).catch(console.error);
+  }
+
+  /** True if the question is on screen, and its experiment doesn't need the space. */
+  get isAsking() {
+    const { prediction, show } = this;
+    if (show.notebook.isDisposed || show.chart) return false;
+    return prediction?.slide.stage === "question" && show.cells.includes(prediction.cell);
+  }
+
+  /** Return the name and the HTML of what the panel should show. */
+  get view() {
+    const { state, ballot } = this;
+    if (!state) return ["notice", UNAVAILABLE];
+    if (state.ballot !== ballot) return ["notice", ELSEWHERE];
+    if (!state.open || sessionStorage.getItem(BARS_SHOWN + ballot)) return ["bars", state.bars];
+    return ["invitation", state.invitation];
+  }
+
+  draw() {
+    if (!this.isAsking) return;
+    const [view, html] = this.view;
+    if (html !== this.html) this.node.innerHTML = html;
+    this.html = html;
+    if (this.node.isConnected && this.node.dataset.view === view) return;
+    this.node.dataset.view = view;
+    this.prediction.cell.node.append(this.node);
+    this.show.fit.refit();
+  }
+
+  remove() {
+    if (!this.node.isConnected) return;
+    this.node.remove();
+    if (!this.show.isClosed) this.show.fit.refit();
+  }
+}
