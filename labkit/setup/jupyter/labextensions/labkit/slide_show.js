@@ -149,7 +149,7 @@ export class SlideShow {
     } else if (this.voting?.hasHiddenVotes) {
       hint = "Space: show the votes";
     } else if (this.cells.some(needsRun)) {
-      hint = "Space: run the marked cell";
+      hint = this.isLecture ? "Space: run" : "Space: run the marked cell";
     } else if (this.nextChart) {
       hint = "Space: show the chart";
     } else if (this.position === this.slides.length - 1) {
