@@ -2,14 +2,16 @@
 
 import html
 import re
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import nbformat
 import pytest
+from playwright.sync_api import TimeoutError as BrowserTimeoutError
 from playwright.sync_api import expect
 from support.browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
 from support.command_line import labkit_here
 from support.kernels import core
+from support.lecture import SLIDE_PROBLEMS, quick_lecture
 from support.lessons import FOLDER
 from support.waiting import until
 
@@ -21,6 +23,14 @@ pytestmark = pytest.mark.timeout(600)
 LESSON = "lab/tree/notebooks/01_round_robin.ipynb"
 NOTEBOOK = "jupyterapp.shell.currentWidget.content"
 SOURCES = f"{NOTEBOOK}.widgets.map((cell) => cell.model.sharedModel.getSource())"
+# What a cell of the lecture shows, by the last word of its ID
+LECTURE_OUTPUTS = {
+    "predict": ".labkit-choice",
+    "run": ".lk-task",
+    "outcome": '.jp-OutputArea-output :text-is("What happened")',
+    "chart": ".lk-chart img",
+    "panel": ".lk-worker",
+}
 FITS = """(element) => {
     const box = element.getBoundingClientRect();
     return box.height > 0 && box.left >= 0 && box.top >= 0 && box.right <= innerWidth && box.bottom <= innerHeight;
@@ -138,6 +148,33 @@ def test_a_class_votes_on_a_slide_and_watches_the_experiment_on_the_next_one(pag
     output = run("surprise-run")
     output.wait_for_selector("svg, canvas, .lk-live", timeout=RUN)
     until(lambda: output.evaluate(FITS), "the picture to fit on the slide")
+
+
+@pytest.mark.realtime
+def test_the_space_bar_gives_the_whole_lecture_in_large_type_without_scrolling(page, present, broker):
+    def assert_readable():
+        with suppress(BrowserTimeoutError):  # the assertion names the problems
+            page.wait_for_function(f"() => !({SLIDE_PROBLEMS})(22).length", polling=200, timeout=READY)
+        assert page.evaluate(SLIDE_PROBLEMS, 22) == [], status.inner_text()
+
+    notebook = quick_lecture()
+    status = present(notebook)
+    for cell in notebook.cells:
+        if cell.metadata.get("slideshow", {}).get("slide_type") in ("notes", "skip"):
+            continue
+        widget = f"{NOTEBOOK}.widgets.find((cell) => cell.model.id === '{cell.id}')"
+        if not page.evaluate(f"{widget}.hasClass('jp-deck-mod-onscreen')"):
+            page.keyboard.press("Space")
+        page.wait_for_function(f"{widget}.hasClass('jp-deck-mod-onscreen')", timeout=READY)
+        if cell.id == "setup" or (cell.cell_type == "code" and "jupyter" not in cell.metadata):
+            page.keyboard.press("Space")
+        if cell.cell_type == "code":
+            has_run = f"{widget}.model.executionCount && {widget}.model.executionState !== 'running'"
+            page.wait_for_function(has_run, polling=200, timeout=RUN)
+        if content := LECTURE_OUTPUTS.get(cell.id.rpartition("-")[2]):
+            page.locator(".jp-deck-mod-onscreen").locator(content).first.wait_for(timeout=READY)
+        assert_readable()
+    expect(status).to_contain_text("30 / 30")
 
 
 def test_a_presentation_starts_with_the_lesson_that_is_named(capsys):

@@ -7,7 +7,7 @@ import nbformat
 
 from labkit.lesson.changed_card import TITLE
 from support.kernels import client_of, kernel_of, problems, run, sections_of
-from support.lessons import WITH_PREDICTIONS, number_of
+from support.lessons import LESSONS, number_of
 from support.releases import released
 
 YOUR_VERSION = "so this result comes from your own version"
@@ -87,7 +87,7 @@ def learner_in(number, folder, release=None):
 
     With a ``release``, this is the copy that a learner has kept from that commit.
     """
-    (path,) = (path for path in WITH_PREDICTIONS if number_of(path) == number)
+    (path,) = (path for path in LESSONS if number_of(path) == number)
     text = released(release, f"notebooks/{path.name}") if release else path.read_text(encoding="utf-8")
     notebook = nbformat.reads(text, as_version=4)
     with kernel_of(client_of(notebook, folder)) as client:
