@@ -24,11 +24,15 @@ function recall({ context }, name) {
 export const rememberPlace = (panel, place) => remember(panel, { place });
 export const recallPlace = (panel) => recall(panel, "place");
 
-export function resumeAfterReloads(commands) {
+export async function resumeAfterReloads(commands) {
+  window.addEventListener("pagehide", () => sessionStorage.setItem(KEY, JSON.stringify(memory)));
   // The page's address sometimes names only the notebook's folder, and then JupyterLab doesn't reopen the notebook.
   const path = Object.keys(beforeReload).find((candidate) => beforeReload[candidate].place);
-  if (path) commands.execute("docmanager:open", { path });
-  window.addEventListener("pagehide", () => sessionStorage.setItem(KEY, JSON.stringify(memory)));
+  if (!path) return;
+  const panel = await commands.execute("docmanager:open", { path });
+  await panel.context.ready;
+  // jupyterlab-slideshow resumes only if its `active` setting is on, and Esc in any window turns that off for all.
+  if (document.body.dataset.jpDeckMode !== "presenting") await commands.execute("deck:start");
 }
 
 /** Mark the outputs that a notebook was opened with, until their cells run again. */
