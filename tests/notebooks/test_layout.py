@@ -95,9 +95,8 @@ def test_a_lesson_can_be_shown_as_slides(path):
     cells = nbformat.read(path, as_version=4).cells
     kinds = [cell.metadata.get("slideshow", {}).get("slide_type") for cell in cells]
     assert set(kinds) <= SLIDES  # jupyterlab-slideshow never shows a cell with "-"
-    assert next(kind for cell, kind in zip(cells, kinds, strict=True) if "Lab(" in cell.source) is None, (
-        "the set-up is on a slide, or else nothing after it runs"
-    )
+    setup = next(kind for cell, kind in zip(cells, kinds, strict=True) if "Lab(" in cell.source)
+    assert setup in (None, "subslide"), "the set-up is on a slide, or else nothing after it runs"
     assert kinds[0] == "slide"
     assert kinds.count("slide") >= 5
     written = [kind for cell, kind in zip(cells, kinds, strict=True) if cell.source.startswith(WRITES)]

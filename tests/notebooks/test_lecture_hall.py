@@ -2,6 +2,8 @@
 
 import base64
 import io
+import re
+from urllib.parse import urljoin
 
 import nbformat
 import pytest
@@ -26,6 +28,7 @@ SLIDES = {
 from labkit.exercises.shared.recorded_runs import recorded
 charts.timeline(recorded("06-pager"))""",
     },
+    "remark": {"remark-text": "The gaps are idle time."},
     "rehearsed": {"rehearsed": "print('this week')"},
     "picture": {"picture": "%%html\n<div class=lk-live style=height:450px>picture</div>"},
     "outcome": {"outcome": "%%html\n<div id=card style=height:300px>guess.reveal()</div>"},
@@ -37,6 +40,12 @@ lab.workers(1, "tasks", names=["Ada"])
 print("done:", lab.run(tasks.equal(3, cost=0), "tasks").counts.done)
 lab.close()"""
     },
+    "long": {
+        "long-text": "First words. " + "Some more words. " * 60,
+        "long": f"long_line = [{'1, ' * 28}]  # end",
+        "last-text": "Last words.",
+    },
+    "panel": {"panel": "from labkit import Lab, panels\npanels.round_robin(Lab('hall', progress=False))"},
 }
 
 
@@ -49,6 +58,7 @@ def lesson():
             cells[cell_id] = new_cell(source, id=cell_id, metadata=metadata)
     cells["rehearsed"].execution_count = 1
     cells["rehearsed"].outputs = [nbformat.v4.new_output("stream", text="last week")]
+    cells["remark-text"].metadata["tags"] = ["repeat-chart"]
     still = io.BytesIO()
     Image.new("1", (1800, 1800)).save(still, "PNG")
     cells["recap-text"].attachments = {
@@ -93,6 +103,36 @@ def wait_until_it_fits(element):
     expect(element).to_be_in_viewport(ratio=0.999, timeout=READY)
 
 
+def text_size(element):
+    """Return the font size in device pixels."""
+    return element.evaluate(
+        "(text) => parseFloat(getComputedStyle(text).fontSize) * text.currentCSSZoom * devicePixelRatio"
+    )
+
+
+def wait_for_text_size(element, pixels):
+    until(lambda: text_size(element) == pytest.approx(pixels, rel=0.02), f"text of {pixels} pixels")
+
+
+@pytest.fixture
+def emulate(page):
+    """A function that sets the page's size in device pixels, and how many of them make a CSS pixel.
+
+    The window keeps its outer size, as it does when the browser zooms, unless it is on a ``new_screen``.
+    """
+
+    def emulate(width, height, ratio, new_screen=False):
+        size = {"width": round(width / ratio), "height": round(height / ratio)}
+        metrics = {**size, "deviceScaleFactor": ratio, "mobile": new_screen}
+        session.send("Emulation.setDeviceMetricsOverride", metrics)
+        page.wait_for_function(f"innerWidth === {size['width']}")
+        page.evaluate("new Promise(requestAnimationFrame)")
+
+    session = page.context.new_cdp_session(page)
+    yield emulate
+    emulate(1280, 720, 1)
+
+
 def test_new_lines_are_highlighted(page):
     go_to(page, "program")
     lines = page.locator(".labkit-new-line")
@@ -111,20 +151,35 @@ def test_a_chart_fills_the_screen_and_is_still_there_after_a_reload(page):
 
     command(page, "docmanager:toggle-autosave")
     go_to(page, "chart")
-    press(page, "Space", "3 / 9 · Space: next slide")
+    press(page, "Space", "3 / 12 · Space: next slide")
     wait_for_chart_alone()
-    press(page, "PageUp", "3 / 9 · Space: show the chart")
+    press(page, "PageUp", "3 / 12 · Space: show the chart")
     assert text.is_visible() and not chart.is_visible()
     page.keyboard.press("Space")
     page.wait_for_function(f"!{PANEL}.model.dirty")
 
     page.reload()
-    wait_for_status(page, "3 / 9 · Space: next slide")
+    wait_for_status(page, "3 / 12 · Space: next slide")
     wait_for_chart_alone()
-    press(page, "Space", "4 / 9 · Space: run")
+    press(page, "Space", "4 / 12")
+    press(page, "Space", "5 / 12 · Space: run")
     assert not page.get_by_text("last week").is_visible()
-    press(page, "PageUp", "3 / 9")
+    press(page, "PageUp", "4 / 12")
+    press(page, "PageUp", "3 / 12")
     wait_for_chart_alone()
+
+
+def test_a_tagged_slide_repeats_the_chart_that_it_discusses(page):
+    chart = page.locator(".lk-chart > .lk-light")
+    go_to(page, "chart")
+    press(page, "Control+Enter", "Space: next slide")
+    chart.wait_for()
+    go_to(page, "remark")
+    wait_until_it_fits(page.locator("p", has_text="The gaps are idle time."))
+    expect(chart).to_be_visible(timeout=READY)
+    wait_until_it_fits(chart)
+    go_to(page, "picture")
+    chart.wait_for(state="hidden")
 
 
 def test_an_outcome_repeats_the_picture_as_long_as_both_are_legible(page):
@@ -166,3 +221,58 @@ def test_space_restarts_a_dead_broker_and_then_reruns_the_cell(broker, page):
         page.get_by_text("done: 3").wait_for()
     finally:
         broker.start()
+
+
+def test_the_questions_of_a_panel_are_as_large_as_other_text(page):
+    go_to(page, "panel")
+    press(page, "Space", "Esc")
+    page.locator(".lkt .lk-stage").wait_for()
+    question = page.locator(".lkt-questions li").last
+    wait_until_it_fits(question)
+    assert text_size(question) >= 21
+
+
+def test_a_slide_fills_any_screen(page, emulate):
+    go_to(page, "long")
+    text = page.locator("p", has_text="Last words.")
+    for width, height, ratio in [(1920, 1080, 1), (1920, 1080, 1.5), (2560, 1440, 2), (1024, 768, 1)]:
+        emulate(width, height, ratio, new_screen=True)
+        wait_for_text_size(text, 22 * width / 1280)
+        wait_until_it_fits(text)
+
+
+def test_zoom_enlarges_a_slide_and_space_scrolls_to_its_end(page, emulate):
+    go_to(page, "long")
+    press(page, "Control+Enter", "Space: next slide")
+    go_to(page, "panel")
+    go_to(page, "long")
+    text = page.locator("p", has_text="Last words.")
+    for zoom in (0.8, 1.1, 1.5, 2):
+        emulate(1280, 720, zoom)
+        wait_for_text_size(text, 22 * zoom)
+    comment = page.get_by_text("# end", exact=True).bounding_box()
+    assert comment["x"] + comment["width"] <= 640
+    expect(text).not_to_be_in_viewport()
+    while text.bounding_box()["y"] > 310:
+        press(page, "Space", "11 / 12")
+    expect(text).to_be_in_viewport(ratio=0.5)
+
+
+def test_a_reload_keeps_the_slide_and_zoom_after_another_window_left_the_slides(page, browser, emulate):
+    def is_exit(response):
+        is_saved = response.request.method == "PUT" and "jupyterlab-slideshow" in response.url
+        return is_saved and re.search(r"active\W+false", response.request.post_data)
+
+    go_to(page, "long")
+    with browser.new_context(storage_state=page.context.storage_state()) as context:
+        other = context.new_page()
+        visit(
+            other, urljoin(page.url, "/lab/workspaces/other/tree/" + page.evaluate(f"{PANEL}.context.path"))
+        )
+        wait_for_status(other, " / 12")
+        with other.expect_response(is_exit):
+            other.keyboard.press("Escape")
+    emulate(1280, 720, 2)
+    page.reload()
+    wait_for_status(page, "11 / 12")
+    wait_for_text_size(page.locator("p", has_text="Last words."), 44)

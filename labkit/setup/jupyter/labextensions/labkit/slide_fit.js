@@ -1,4 +1,5 @@
-// Scale each slide so that it fills the screen and, if possible, fits on it.
+// Scale each slide so that it fills the screen and, if possible, fits on it. The browser's zoom applies on top of that.
+import { browserZoom } from "./browser_zoom.js";
 import { scrollerOf } from "./scrolling.js";
 import { dropPicture } from "./slide_layout.js";
 
@@ -6,6 +7,7 @@ const DESIGN_WIDTH = 1280; // pixels of the screen that slides.css is written fo
 const DESIGN_HEIGHT = 720;
 const MIN_SCALE = 0.7; // smaller text is unreadable in a classroom, so a taller slide scrolls instead
 const SCALE_STEP = 0.02;
+const ZOOMED_IN = "labkit-zoomed-in"; // the class of a slide that wraps at the screen's edge
 
 /** Keep the notebook's current slide fitted. Returns `refit()`, to call for a new slide, and `stop()`. */
 export function fitSlides(notebook) {
@@ -15,14 +17,25 @@ export function fitSlides(notebook) {
   let frame = 0;
 
   function apply() {
-    const screenScale = Math.min(innerWidth / DESIGN_WIDTH, innerHeight / DESIGN_HEIGHT);
+    const screenScale = browserZoom() * Math.min(innerWidth / DESIGN_WIDTH, innerHeight / DESIGN_HEIGHT);
     document.body.style.setProperty("--labkit-slide-zoom", scale * screenScale);
+    slide.classList.toggle(ZOOMED_IN, browserZoom() > 1);
+  }
+
+  /** Return how many times the slide would fit on the screen without the browser's zoom, which fitting must not undo. */
+  function measureRoom() {
+    const { scrollTop, clientHeight } = scroller;
+    slide.classList.remove(ZOOMED_IN);
+    const { height } = slide.getBoundingClientRect();
+    apply();
+    scroller.scrollTop = scrollTop;
+    return (clientHeight + innerHeight * (browserZoom() - 1)) / height;
   }
 
   // A slide only ever shrinks while it is shown, so a picture that changes its height doesn't make it pulse.
   function shrink() {
     if (!notebook.node.matches(".jp-Deck *")) return; // the other slides aren't hidden yet
-    const room = scroller.clientHeight / slide.getBoundingClientRect().height;
+    const room = measureRoom();
     if (room < 1 && scale > MIN_SCALE) {
       scale = Math.max(MIN_SCALE, Math.min(scale * room, scale - SCALE_STEP));
       apply();
