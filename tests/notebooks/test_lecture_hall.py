@@ -241,6 +241,15 @@ def test_a_slide_fills_any_screen(page, emulate):
         wait_until_it_fits(text)
 
 
+def test_space_scrolls_through_a_zoomed_text_before_it_runs_the_cell_below(page, emulate):
+    go_to(page, "panel")
+    emulate(1280, 720, 2)
+    go_to(page, "long")
+    text = page.locator("p", has_text="First words.")
+    press(page, "Space", "11 / 12 · Space: run")
+    assert -320 < text.bounding_box()["y"] < 0
+
+
 def test_zoom_enlarges_a_slide_and_space_scrolls_to_its_end(page, emulate):
     go_to(page, "long")
     press(page, "Control+Enter", "Space: next slide")

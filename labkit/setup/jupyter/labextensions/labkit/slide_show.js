@@ -1,6 +1,6 @@
 // A notebook while it is presented. jupyterlab-slideshow shows the slide of the active cell; this decides which it is.
 import { brokerState } from "./lessons.js";
-import { follow, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
+import { follow, inputOf, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
 import { fitSlides } from "./slide_fit.js";
 import { chartsOf, layOut } from "./slide_layout.js";
 import { SAVED_OUTPUT, autosave, recallPlace, rememberPlace } from "./slide_memory.js";
@@ -22,6 +22,11 @@ function isRunning(cell) {
 function needsRun(cell) {
   if (!isCode(cell) || isRunning(cell) || !cell.model.sharedModel.getSource().trim()) return false;
   return cell.model.executionCount === null || cell.hasClass(SAVED_OUTPUT) || Boolean(brokerState(cell));
+}
+
+/** Return true if running this cell would scroll past text or code that hasn't been on the screen yet. */
+function endsBelowScreen(scroller, cell) {
+  return inputOf(cell).getBoundingClientRect().bottom - scroller.getBoundingClientRect().bottom > 2 * MIN_HIDDEN;
 }
 
 /** Return the cells of each slide, without speaker's notes. */
@@ -170,7 +175,7 @@ export class SlideShow {
     } else if (this.voting?.hasHiddenVotes) {
       this.voting.showBars();
       this.onChange();
-    } else if (cell) {
+    } else if (cell && !endsBelowScreen(scroller, cell)) {
       this.run(cell);
     } else if (scroller.scrollHeight - scroller.clientHeight - scroller.scrollTop > MIN_HIDDEN) {
       stopFollowing();
