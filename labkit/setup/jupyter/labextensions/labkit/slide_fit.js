@@ -36,11 +36,14 @@ export function fitSlides(notebook) {
   function shrink() {
     if (!notebook.node.matches(".jp-Deck *")) return; // the other slides aren't hidden yet
     const room = measureRoom();
-    if (room < 1 && scale > MIN_SCALE) {
+    if (room >= 1) return;
+    // A lecture gives up a repeated picture before it gives up its large type.
+    const mustDrop = scale === MIN_SCALE || notebook.hasClass("labkit-lecture");
+    if (mustDrop && dropPicture(notebook)) {
+      refit();
+    } else {
       scale = Math.max(MIN_SCALE, Math.min(scale * room, scale - SCALE_STEP));
       apply();
-    } else if (room < 1 && dropPicture(notebook)) {
-      refit();
     }
   }
 
