@@ -111,6 +111,7 @@ def test_the_documented_keys_present_a_notebook_and_change_it_only_on_purpose(pa
     last_line.dblclick()
     expect(status).to_contain_text("Editing", timeout=READY)
     press("Escape", "2 / 3 · Space")
+    page.evaluate("jupyterapp.shell.currentWidget.context.save()")
     press("e", "Editing")
     page.evaluate(f"{NOTEBOOK}.activeCell.editor.setCursorPosition({{line: 0, column: 0}})")
     page.keyboard.type("print('edited', 1 + 1) ")
@@ -175,6 +176,15 @@ def test_the_space_bar_gives_the_whole_lecture_in_large_type_without_scrolling(p
             page.locator(".jp-deck-mod-onscreen").locator(content).first.wait_for(timeout=READY)
         assert_readable()
     expect(status).to_contain_text("30 / 30")
+
+    # Rerunning an experiment makes its outcome and its chart run again, too.
+    for position in (29, 28, 27, 26):
+        page.keyboard.press("PageUp")
+        expect(status).to_contain_text(f"{position} / 30", timeout=READY)
+    page.keyboard.press("Control+Enter")
+    cleared = f"{NOTEBOOK}.widgets.filter(({{model}}) => model.outputs?.length === 0).map(({{model}}) => model.id)"
+    until(lambda: {"fair-outcome", "fair-chart"} <= {*page.evaluate(cleared)}, "the old results to disappear")
+    assert "manual-ack-chart" not in page.evaluate(cleared)
 
 
 def test_a_presentation_starts_with_the_lesson_that_is_named(capsys):

@@ -4,6 +4,7 @@
 const SECTION_HEADING = /^#{1,3} /;
 const OUTCOME = /\banswers_\w+\.(?:reveal|check)_|\.reveal\(|lesson\.claims\(/;
 const USES_LAB = /\blab[.,)]/;
+const DRAWS_CHART = /^charts\./m;
 
 const sourceOf = (cell) => cell.model.sharedModel.getSource();
 const startsSection = (cell) => cell.model.type === "markdown" && SECTION_HEADING.test(sourceOf(cell));
@@ -19,7 +20,13 @@ function nextOutcome(notebook, step) {
 export function clearOutdatedOutcome(notebook) {
   const step = notebook.activeCell;
   if (step.model.type !== "code" || !USES_LAB.test(sourceOf(step)) || isOutcome(step)) return;
-  nextOutcome(notebook, step)?.model.clearExecution();
+  const outcome = nextOutcome(notebook, step);
+  if (!outcome) return;
+  outcome.model.clearExecution();
+  // Nobody would think of rerunning a folded cell that charts the same run.
+  const below = notebook.widgets.slice(notebook.widgets.indexOf(outcome) + 1);
+  const next = below.find((cell) => startsSection(cell) || cell.model.type === "code");
+  if (next?.inputHidden && DRAWS_CHART.test(sourceOf(next))) next.model.clearExecution();
 }
 
 /** Return the text cell after the outcome that this step leads up to, which may give the outcome away, or null. */

@@ -9,7 +9,7 @@ import { Voting, hasVoting } from "./voting.js";
 const STATUS_INTERVAL = 300; // milliseconds; there is no signal for a change in a widget, such as Restart RabbitMQ
 const OVERLAP = 0.2; // the share of the screen that stays visible when a tall slide scrolls on
 const MIN_HIDDEN = 12; // pixels below the screen's edge that are worth scrolling for
-const LECTURE = "labkit-lecture"; // the class of a presented notebook that has `labkit.lecture` in its metadata
+const LECTURE = "labkit-lecture"; // the class of the page and the notebook, if its metadata has `labkit.lecture`
 
 function isCode(cell) {
   return cell.model.type === "code";
@@ -65,6 +65,7 @@ export class SlideShow {
     };
     this.isLecture = notebook.model.getMetadata("labkit")?.lecture === true;
     notebook.toggleClass(LECTURE, this.isLecture);
+    document.body.classList.toggle(LECTURE, this.isLecture);
     this.fit = fitSlides(notebook);
     this.isEditing = false;
     this.isClosed = false;
@@ -99,6 +100,7 @@ export class SlideShow {
     this.voting?.close();
     this.fit.stop();
     this.notebook.removeClass(LECTURE);
+    document.body.classList.remove(LECTURE);
     this.notebook.stateChanged.disconnect(this.onStateChanged, this);
   }
 
@@ -268,6 +270,10 @@ export class SlideShow {
     this.isEditing = true;
     this.notebook.mode = "edit";
     cell.editor.focus();
+    // jupyterlab-slideshow focuses the cell when the notebook is saved or first changed, which would end the editing.
+    cell.node.focus = (options) => {
+      if (this.isClosed || !this.isEditing) HTMLElement.prototype.focus.call(cell.node, options);
+    };
   }
 
   select(cell) {
