@@ -13,7 +13,8 @@
 ``live_view``      throughput with and without the live view
 ``picture``        how smoothly a browser draws the live view
 ``hands_on``       how quickly a click shows in the hands-on panel
-``browser``        starts Chromium for those two
+``voting``         how quickly the votes of 300 phones are counted
+``browser``        starts Chromium for those three
 ``watching``       what one sample of ``labkit loads`` costs
 ``cluster``        throughput and failover of a cluster
 ``overhead``       the cost of charts, task parsing and the command line

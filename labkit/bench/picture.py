@@ -46,14 +46,11 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     """Record a run and show it in Chromium, as a notebook would."""
     if reason := missing_browser():
         return Section(note=reason)
-    queue = lab.queue("picture")
-    lab.workers(WORKERS, queue, prefetch=3, loads=False, seconds_per_dot=SECONDS_PER_DOT)
-    run = lab.run(tasks.random(max(WORKERS, int(TASKS * scale)), seed=1), queue)
-    scenes = [(scene["t"], json.dumps(scene)) for scene in scenes_of(run)]
+    scenes = record_scenes(lab, scale, "picture")
     section = Section()
     with chromium() as browser:
         for name, slowdown in (("picture", 1), (f"picture, browser slowed {SLOWDOWN} times", SLOWDOWN)):
-            shows = [_show(browser, scenes, slowdown) for _ in range(rounds)]
+            shows = [play(browser, scenes, slowdown) for _ in range(rounds)]
             delay = median(quantiles(show["delays"], n=20)[-1] for show in shows)
             section.found.append(
                 Measure(f"{name}, frame rate", median(show["fps"] for show in shows), "frames/s")
@@ -62,7 +59,15 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     return section
 
 
-def _show(browser: Any, scenes: list[tuple[float, str]], slowdown: int) -> dict[str, Any]:
+def record_scenes(lab: Lab, scale: float, queue_name: str) -> list[tuple[float, str]]:
+    """Run a busy experiment, and return each scene as JSON, with its time in seconds."""
+    queue = lab.queue(queue_name)
+    lab.workers(WORKERS, queue, prefetch=3, loads=False, seconds_per_dot=SECONDS_PER_DOT)
+    run = lab.run(tasks.random(max(WORKERS, int(TASKS * scale)), seed=1), queue)
+    return [(scene["t"], json.dumps(scene)) for scene in scenes_of(run)]
+
+
+def play(browser: Any, scenes: list[tuple[float, str]], slowdown: int) -> dict[str, Any]:
     """Return the frames per second, and the delay of each scene in seconds."""
     page = browser.new_page(viewport={"width": 880, "height": 400})
     script = front_end.script("widget.js").partition("export default")[0]

@@ -33,6 +33,7 @@ from labkit.bench import (
     race,
     startup,
     verdict,
+    voting,
     watching,
 )
 from labkit.bench.costs import Setting, in_turns, publishing
@@ -257,6 +258,7 @@ WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
     "live": ("Throughput with the live view, relative to throughput without it", live_view.measure),
     "picture": ("The live view in a browser, with 8 workers and 200 tasks", picture.measure),
     "hands-on": ("The time from a click in the hands-on panel until the picture shows it", hands_on.measure),
+    "voting": ("Voting with 300 simulated phones, while a browser draws the live view", voting.measure),
     "loads": (
         "What one sample of `labkit loads` costs",
         watching.measure,

@@ -29,7 +29,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     only = (
         "run only this section (can be repeated). The default sections are workers, producer, tap, scale and"
         " startup. The others (clients, dispatch, race, model, curves, accuracy, live, picture, hands-on, loads,"
-        " cluster, overhead, frames and judge) run only if you name them"
+        " voting, cluster, overhead, frames and judge) run only if you name them"
     )
     parser.add_argument("--only", action="append", default=[], metavar="SECTION", help=only)
 

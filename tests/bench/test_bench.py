@@ -81,6 +81,15 @@ def test_the_race_section_compares_a_race_with_turns(bench):
 
 
 @pytest.mark.night
+def test_the_voting_section_counts_every_vote_while_the_picture_moves(broker):
+    with ThreadPoolExecutor(1) as pool:
+        sections = pool.submit(report.run, broker, quick=True, only=["picture", "voting"]).result()
+    values = {result.name: result.value for result in sections["voting"].found}
+    assert values.pop("votes not counted") == 0
+    assert len(values) == 4 and min(values.values()) > 0
+
+
+@pytest.mark.night
 def test_the_hands_on_section_times_every_kind_of_click(broker, tmp_path):
     path = tmp_path / "bench.json"
     # A thread can run Playwright only once at a time, and the tests' shared browser may be open in this one.

@@ -5,9 +5,10 @@ import re
 
 import nbformat
 import pytest
-import requests
+import urllib3
 from conftest import opened_page
 from playwright.sync_api import expect
+from support.accessibility import violations
 from support.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
 from support.waiting import until
 
@@ -38,6 +39,7 @@ TOPICS = {
     ),
     "changed": ("'Changed?', options=['yes', 'no']", f"{CHANGE}\nguess.reveal('yes')"),
     "early": ("'Run early?', options=['yes', 'no']", "guess.reveal('no')"),
+    "windows": ("'Here?', options=['yes', 'no']", "guess.reveal('yes')"),
     "restart": ("'Restarted?', options=['yes', 'no']", "guess.reveal('yes')"),
 }
 EXPERIMENT = "import os, time\nwhile os.path.exists({!r}):\n    time.sleep(0.02)"
@@ -220,6 +222,7 @@ def test_each_cell_of_a_table_is_counted(page, phones):
     assert_readable(page)
     run_to_outcome(page)
     expect(ben.locator(".happened")).to_have_text(["kept", "lost"], timeout=READY)
+    assert violations(ben) == []
 
 
 def test_there_are_no_bars_without_votes_and_no_answer_for_a_changed_experiment(page, phones):
@@ -236,6 +239,8 @@ def test_cells_that_ran_before_class_give_nothing_away_until_they_are_on_screen(
     run_to_outcome(page)
     page.keyboard.press("PageUp")
     page.keyboard.press("PageUp")
+    shows(page, ".labkit-vote .count", "0 votes")
+    ada.reload()
     shows(ada, "h1", "early")
     tap(ada, "yes")
     shows(page, ".labkit-vote .count", "1 vote")
@@ -275,9 +280,21 @@ def test_votes_survive_a_reload_and_a_kernel_restart_and_no_secret_is_saved(page
         assert url.rpartition("/")[2] not in saved + jupyter_servers.log().read_text(encoding="utf-8")
 
 
+def test_an_idle_window_leaves_the_phones_to_another_until_it_is_clicked(page, phones, voting):
+    ask(page, "windows")
+    other = {"place": "other", "question": {"text": "Elsewhere?", "unit": ""}, "asked": "once"}
+    urllib3.request("POST", voting.slides_url, json={"show": other})
+    shows(phones[0], "h1", "Elsewhere?")
+    page.get_by_text("Another window").click(timeout=READY)
+    shows(phones[0], "h1", "Here?")
+    page.keyboard.press("Escape")
+    shows(phones[0], "h1", "next question")
+    assert page.locator(".labkit-vote").count() == 0
+    page.keyboard.press("Alt+p")
+    shows(page, ".labkit-vote .count", "0 votes")
+
+
 def test_the_slides_route_needs_jupyters_login(page):
     url = f"{page.evaluate('location.origin')}/{relay.PATH}"
-    with requests.Session() as visitor:
-        visitor.trust_env = False
-        reply = visitor.post(url, json={}, cookies={"_xsrf": "ab"}, headers={"X-XSRFToken": "ab"})
-    assert reply.status_code == 403
+    reply = urllib3.request("POST", url, json={}, headers={"Cookie": "_xsrf=ab", "X-XSRFToken": "ab"})
+    assert reply.status == 403

@@ -6,6 +6,6 @@
 ``slide_panel``  the QR code, the count and the bars
 ``relay``        passes the slides' requests from JupyterLab to the server
 
-The slides (``voting.js`` in the lab's extension) read questions and outcomes from the metadata of the outputs on screen.
+The slides (``voting.js`` in the lab's extension) read questions and outcomes from the metadata of visible outputs.
 So voting needs neither the kernel nor RabbitMQ, and the server can't know an outcome before the projector shows it.
 """
