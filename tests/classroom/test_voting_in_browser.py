@@ -127,7 +127,7 @@ def ask(page, topic):
 
 
 def run_to_outcome(page):
-    press(page, "Space", "run the marked cell")
+    press(page, "Space", "Space: run")
     press(page, "Space", "next slide")
     press(page, "Space", re.compile("next slide|leave the slides"))
 
@@ -175,7 +175,7 @@ def test_the_space_bar_leads_from_a_question_through_its_bars_to_the_outcome(pag
     ben.context.set_offline(True)
     tap(ben, OPTIONS[2])
     hold.touch()
-    press(page, "Space", "run the marked cell")
+    press(page, "Space", "Space: run")
     press(page, "Space", "Running")
     press(page, "Space", re.compile("^3 / .*Running"))
     shows(ada, "#outcome", "closed")

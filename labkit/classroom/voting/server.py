@@ -27,7 +27,7 @@ from labkit.errors import SetupError
 
 PORTS = range(8700, 8800)  # phones get the first free one
 BACKLOG = 1024  # connections; a whole room may vote at the same moment
-KEY_LETTERS = "abcdefghjkmnpqrstuvwxyz"  # without those that look like digits
+KEY_LETTERS = "bcdfghjkmnpqrstvwxz"  # no vowels, which could spell words, and no "l", which looks like "1"
 KEY_LENGTH = 8
 
 

@@ -35,8 +35,8 @@ def slide_state(ballot: Ballot | None, url: str) -> dict[str, object]:
 def _invitation(url: str, count: str) -> str:
     if urlsplit(url).hostname == LOOPBACK:
         count += " · phones need --lan to connect"
-    address = url.removeprefix("http://")
-    return f'{_qr_code(url)}<div><p class="address">{address}</p><p class="count">{count}</p></div>'
+    address = f'<p>Scan the code, or vote at</p><p class="address">{url.removeprefix("http://")}</p>'
+    return f'{_qr_code(url)}<div>{address}<p class="count">{count}</p></div>'
 
 
 @functools.cache
