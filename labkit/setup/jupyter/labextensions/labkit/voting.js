@@ -118,11 +118,13 @@ export class Voting {
     if (this.node.isConnected && this.node.dataset.view === view) return;
     this.node.dataset.view = view;
     this.prediction.cell.node.append(this.node);
+    this.node.parentNode.dataset.vote = view;
     this.show.fit.refit();
   }
 
   remove() {
     if (!this.node.isConnected) return;
+    delete this.node.parentNode.dataset.vote;
     this.node.remove();
     if (!this.show.isClosed) this.show.fit.refit();
   }
