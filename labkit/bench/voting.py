@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
+import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -24,10 +25,11 @@ from labkit.errors import LabError
 from labkit.lab import Lab
 
 PHONES = 300
-PHONE_INTERVAL = 1.0  # seconds between polls, as in phone.html
+PHONE_INTERVAL = 2.0  # seconds between polls, as in phone.html
 SLIDE_INTERVAL = 0.3  # seconds between polls, as in slide_show.js
 MAX_DELAY = 1.0  # seconds
 MAX_MEMORY = 100  # MB
+CHUNK = 16384  # bytes that are read at a time
 QUESTION = {"text": "Who gets more tasks?", "options": ["Ada", "Ben", "Neither"]}
 
 
@@ -124,10 +126,12 @@ async def _request(url: str, message: object, voter: str = "") -> Any:
     method = "GET" if message is None else "POST"
     body = "" if message is None else json.dumps(message)
     headers = f"Host: {parts.netloc}\r\nX-Voter: {voter}\r\nContent-Length: {len(body)}"
-    reader, writer = await asyncio.open_connection(parts.hostname, parts.port)
-    try:
-        writer.write(f"{method} {parts.path} HTTP/1.0\r\n{headers}\r\n\r\n{body}".encode())
-        reply = await reader.read()
-    finally:
-        writer.close()
+    reply = b""
+    with socket.socket() as connection:
+        loop = asyncio.get_running_loop()
+        connection.setblocking(False)
+        await loop.sock_connect(connection, (parts.hostname, parts.port))
+        connection.sendall(f"{method} {parts.path} HTTP/1.0\r\n{headers}\r\n\r\n{body}".encode())
+        while chunk := await loop.sock_recv(connection, CHUNK):
+            reply += chunk
     return json.loads(reply.partition(b"\r\n\r\n")[2])

@@ -43,6 +43,7 @@ TOPICS = {
     "restart": ("'Restarted?', options=['yes', 'no']", "guess.reveal('yes')"),
 }
 EXPERIMENT = "import os, time\nwhile os.path.exists({!r}):\n    time.sleep(0.02)"
+FAST_POLLS = "const wait = setTimeout; window.setTimeout = (action, ms) => wait(action, ms === 2000 ? 300 : ms)"
 SMALLEST_TEXT = """(panel) => Math.min(...[...panel.querySelectorAll("p, span, b, th, td, code")].map(
     (element) => parseFloat(getComputedStyle(element).fontSize) * element.currentCSSZoom))"""
 
@@ -94,6 +95,7 @@ def phones(browser, voting):
     for width, height in ((390, 664), (320, 568)):
         phone = browser.new_page(viewport={"width": width, "height": height}, is_mobile=True, has_touch=True)
         phone.set_default_timeout(READY)
+        phone.add_init_script(FAST_POLLS)
         phone.goto(voting.phone_url)
         pages.append(phone)
     yield pages
