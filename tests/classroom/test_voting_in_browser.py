@@ -43,7 +43,9 @@ TOPICS = {
     "restart": ("'Restarted?', options=['yes', 'no']", "guess.reveal('yes')"),
 }
 EXPERIMENT = "import os, time\nwhile os.path.exists({!r}):\n    time.sleep(0.02)"
-FAST_POLLS = "const wait = setTimeout; window.setTimeout = (action, ms) => wait(action, ms === 2000 ? 300 : ms)"
+FAST_POLLS = (
+    "const wait = setTimeout; window.setTimeout = (action, ms) => wait(action, ms === 2000 ? 300 : ms)"
+)
 SMALLEST_TEXT = """(panel) => Math.min(...[...panel.querySelectorAll("p, span, b, th, td, code")].map(
     (element) => parseFloat(getComputedStyle(element).fontSize) * element.currentCSSZoom))"""
 
