@@ -182,7 +182,9 @@ def test_the_space_bar_gives_the_whole_lecture_in_large_type_without_scrolling(p
         page.keyboard.press("PageUp")
         expect(status).to_contain_text(f"{position} / 30", timeout=READY)
     page.keyboard.press("Control+Enter")
-    cleared = f"{NOTEBOOK}.widgets.filter(({{model}}) => model.outputs?.length === 0).map(({{model}}) => model.id)"
+    cleared = (
+        f"{NOTEBOOK}.widgets.filter(({{model}}) => model.outputs?.length === 0).map(({{model}}) => model.id)"
+    )
     until(lambda: {"fair-outcome", "fair-chart"} <= {*page.evaluate(cleared)}, "the old results to disappear")
     assert "manual-ack-chart" not in page.evaluate(cleared)
 
