@@ -75,9 +75,8 @@ class Hall:
         self._url = f"{server.phone_url}/vote"
         self._voters = [secrets.token_hex(16) for _ in range(PHONES)]
         self._turns: dict[str, asyncio.Lock] = {}  # by voter
-        self.delays: list[
-            float
-        ] = []  # seconds from the moment everyone votes until the slides have the count
+        # Seconds from the moment everyone votes until the slides have the count
+        self.delays: list[float] = []
         self.missing_votes = 0
         self.memory = 0.0  # the largest resident set size after a question, in MB
 
