@@ -58,6 +58,9 @@ def test_the_topics_run_in_reverse_order_and_can_be_changed_in_class(broker, tmp
         assert teacher.explained("manual-ack-outcome", edits, "run.counts.done_twice") == 1
         shown = teacher.outcome("fair-outcome", {"fair-run": ("[None, 1]", "[2]")})
         assert YOUR_VERSION in shown and teacher.value("runs[0].explain()") in shown
+        if broker.can_restart:
+            teacher.outcome("durability-outcome", {"durability-run": ("experiment.restart_broker()", "pass")})
+            assert teacher.value("{result.kept for result in survived.values()}") == {3}
         teacher.run("close")
 
 

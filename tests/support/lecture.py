@@ -16,6 +16,5 @@ def quick_lecture():
     for cell in notebook.cells:
         if cell.cell_type == "code":
             cell.source = cell.source.replace("seconds_per_dot=1", "seconds_per_dot=0.25")
-            cell.source = cell.source.replace("every=1", "every=0.1")
             cell.metadata.labkit.checksum = digest(cell.source)
     return notebook

@@ -22,6 +22,7 @@ BETWEEN_OPTIONS = {
     ("12", "reuse-outcome"): r"\d\.\d times as fast",
     ("12", "type-outcome"): r"too close to call: .*",
     ("13", "reveal-wait"): r"\d\.\d times as long",
+    ("lecture", "round-robin-outcome"): r"\d+\.\d seconds",
     ("lecture", "fair-outcome"): r"\d+\.\d seconds",
 }
 # The lab can't measure this on a broker that it didn't start.

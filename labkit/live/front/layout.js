@@ -12,6 +12,7 @@ const POOL_SHARE = 0.62;  // of the room for tasks on a card, at most
 const OUTLINE_SHARE = 0.55;  // of a queue that outlines may take up when the ready tasks need the room too
 const SLIM_OUTLINE = 16;     // px for one digit, where room is short
 const ROOMY_TUBE = 340;      // px from which a queue without workers has room for its whole note
+const ROOMY_KEY = 220;       // px from which the whole key fits on two lines
 const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
 const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting"];
 
@@ -132,7 +133,8 @@ export class Layout {
     if (queues.some((queue) => queue.unacked)) {
       this.part("key", "lk-key outlined", place, single ? "RabbitMQ's copy, kept until the ack" : "RabbitMQ's copy");
     } else if (single && workers.length && workers.every((worker) => worker.setting.startsWith("auto-ack"))) {
-      this.part("key", "lk-key", place, "Auto-ack: RabbitMQ keeps no copy of a message that it has delivered");
+      const detail = place.w < ROOMY_KEY ? "after delivery" : "of a message that it has delivered";
+      this.part("key", "lk-key", place, `Auto-ack: RabbitMQ keeps no copy ${detail}`);
     }
   }
 

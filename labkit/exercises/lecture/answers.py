@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labkit import lesson, survival
-from labkit.base.words import listed, plural
+from labkit.base.words import plural
 from labkit.exercises.lesson_04.survivors import explain_survivors
 from labkit.exercises.shared import shares
 from labkit.exercises.shared.total_times import nearest_option, time_compared
@@ -21,15 +21,14 @@ TOTAL_TIMES = ("about 8 seconds", "about 16 seconds", "about 24 seconds", "about
 
 def reveal_round_robin(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Round-robin”."""
-    outcome = shares.who_got_which(run)
     prediction.reveal(
-        outcome,
-        "Round-robin means that the workers take turns, whether they're busy or not. Ben finished early but"
-        " couldn't help, because the long tasks were already in Ada's buffer.",
-        restated="Who got which tasks?",
+        nearest_option(run.makespan, prediction.options, TOTAL_TIMES),
+        "The workers take turns whether they're busy or not, so Ada got every long task. Ben finished early but"
+        " couldn't help, because those tasks were already in her buffer.",
+        restated=None,
     )
     claims: Claims = {
-        "the workers took turns": (outcome, "Ada 1 3 5 7, Ben 2 4 6 8"),
+        "the workers took turns": (shares.who_got_which(run), "Ada 1 3 5 7, Ben 2 4 6 8"),
         "every task was done": (run.counts.done, 8),
     }
     lesson.claims(lab, claims)
@@ -58,7 +57,7 @@ def reveal_manual_ack(lab: Lab, prediction: Prediction, run: Run) -> None:
     prediction.reveal(
         _task_count(finished),
         "RabbitMQ redelivered Ben's three unacked tasks to Ada, so nothing was lost. The catch: if a worker"
-        " crashes between an email and its ack, that email goes out twice.",
+        " crashes after sending an email but before the ack, that email goes out twice.",
         restated=None,
     )
     claims: Claims = {
@@ -73,17 +72,9 @@ def reveal_durability(lab: Lab, prediction: Prediction, survived: SurvivalMatrix
     if survived.recorded:
         print(survival.RECORDED_NOTE)
     kept = [combination for combination, result in survived.items() if result.kept]
-    if all(result.kept == result.sent for result in survived.values()):
-        outcome = "all of them"
-    elif kept == [SAFE_COMBINATION]:
-        outcome = "only persistent ones in durable queues"
-    elif kept:
-        outcome = listed([f"{messages} in a {queue}" for queue, messages in kept])
-    else:
-        outcome = "none of them"
     prediction.reveal(
-        outcome,
-        "You need both settings. A durable queue comes back without its transient messages, and a non-durable"
+        plural(len(kept), "queue"),
+        "You need both settings. A durable queue comes back without its transient messages, and any other"
         " queue disappears with everything in it.",
         restated=None,
         explanation=explain_survivors(survived),
