@@ -116,3 +116,16 @@ def test_a_browser_draws_an_own_queue_as_the_still_chart_does(page):
     )
     assert ada.locator(".lk-load-scale span").all_inner_texts() == ["9", "0"]
     assert ben.locator(".zero").inner_text() == "no load"
+
+
+@pytest.mark.parametrize("bands", [0, 1])
+def test_the_legend_has_brief_tasks_only_if_the_chart_does(page, bands):
+    loads = sampled(Ada=[0] * 10).loads
+    chart = LiveLoads(window=20)
+    chart.update(loads, final=True)
+    chart.close()
+    end = loads.samples[-1].time
+    (lane,) = chart.frame["workers"]
+    show(page, {**chart.frame, "workers": [{**lane, "brief": [[end - 3, end - 1]] * bands}]})
+    assert page.locator(".lk-load-brief div").count() == bands
+    assert page.locator(".lk-load-legend .brief:visible").count() == bands

@@ -74,8 +74,8 @@ def reveal_durability(lab: Lab, prediction: Prediction, survived: SurvivalMatrix
     kept = [combination for combination, result in survived.items() if result.kept]
     prediction.reveal(
         plural(len(kept), "queue"),
-        "You need both settings. A durable queue comes back without its transient messages, and any other"
-        " queue disappears with everything in it.",
+        "You need both settings. A durable queue comes back without its transient messages, and a"
+        " non-durable queue disappears with everything in it.",
         restated=None,
         explanation=explain_survivors(survived),
     )

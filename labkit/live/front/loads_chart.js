@@ -146,7 +146,7 @@ export class LoadsChart {
     add(legend, "span", { class: "unacked" }, "unacked");
     this.ownKey = add(legend, "span", { class: "own" }, "own queue");
     add(legend, "span", { class: "ready" }, "ready");
-    add(legend, "span", { class: "brief", title: "Tasks came and went between two reports" }, "brief tasks");
+    this.briefKey = add(legend, "span", { class: "brief", title: "Tasks came and went between two reports" }, "brief tasks");
     add(legend, "span", { class: "no-data" }, "no data");
     this.note = add(legend, "div", { class: "lk-load-note" });
     this.resizes = new ResizeObserver(() => this.draw());
@@ -161,6 +161,7 @@ export class LoadsChart {
     while (this.#lanes.length > lanes) this.#lanes.pop().element.remove();
     while (this.#lanes.length < lanes) this.#lanes.push(new LoadLane(this.table));
     this.ownKey.hidden = !frame.workers.some((lane) => lane.has_ready);
+    this.briefKey.hidden = ![...frame.queues, ...frame.workers].some((lane) => lane.brief.length);
     const laneHeight = clamp(20 / lanes, 2.4, 5);
     setStyle(this.table, `grid-template-rows:repeat(${lanes},minmax(0,${frame.height ? "1fr" : `var(--lk-lane,${laneHeight}em)`})) auto`);
     setStyle(this.body, frame.height ? `height:${frame.height}px` : "");
