@@ -284,6 +284,38 @@ def test_the_finding_stays_below_the_screen_and_the_outcome_keeps_the_picture_on
         wait_until_on_screen(picture)
 
 
+GATED_EXPERIMENT = """import os, time
+from IPython.display import HTML
+display(HTML('<div id="{gate.name}" style="height:400px">picture</div>'))
+while not os.path.exists({path!r}):
+    time.sleep(0.02)"""
+
+
+def restart_and_run_all(page):
+    page.get_by_role("button", name="Restart the kernel and run all cells").click()
+    page.locator(".jp-Dialog .jp-mod-accept").click(timeout=READY)
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("start", [run_all, restart_and_run_all])
+def test_run_all_shows_each_experiment_of_a_lecture_while_it_runs(page, jupyterlab, tmp_path, start):
+    gates = [tmp_path / name for name in ("first", "second", "third")]
+    cells = []
+    for gate in gates:
+        cells.append(nbformat.v4.new_markdown_cell(STEPS["long text"]))
+        cells.append(nbformat.v4.new_code_cell(GATED_EXPERIMENT.format(gate=gate, path=str(gate))))
+    cells += [nbformat.v4.new_markdown_cell(STEPS["long text"]), nbformat.v4.new_code_cell("pass")]
+    page.set_viewport_size({"width": 1280, "height": 720})
+    with stored(nbformat.v4.new_notebook(cells=cells, metadata={"labkit": {"lecture": True}})) as path:
+        open_notebook(page, jupyterlab, path)
+        start(page)
+        for gate in gates:
+            wait_until_on_screen(page.locator(f"#{gate.name}"))
+            gate.touch()
+        expect(page.locator(".jp-CodeCell .jp-InputPrompt").last).to_contain_text("[4]", timeout=READY)
+        wait_until_on_screen(page.locator("#third"))
+
+
 # ---------------------------------------------------------------- the live view
 
 LIVE = """

@@ -13,6 +13,11 @@ export function isLesson(model) {
   return startedByLab || [...(model?.cells ?? [])].some(importsLab);
 }
 
+/** Return true for the model of a notebook whose metadata marks it as a lecture. */
+export function isLecture(model) {
+  return model.getMetadata("labkit")?.lecture === true;
+}
+
 /** Return the notebook in the current tab if it's a lesson, or else null. */
 export function currentLesson(app) {
   const panel = app.shell.currentWidget;

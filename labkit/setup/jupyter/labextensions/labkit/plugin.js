@@ -5,6 +5,7 @@ import { addNewLines } from "./new_lines.js";
 import { addPresenting } from "./presenting.js";
 import { addSavedWidgets } from "./saved_widgets.js";
 import { addStepping } from "./stepping.js";
+import { addTour } from "./tour.js";
 
 /** Close the Launcher that JupyterLab opens next to the document that the address asks for. */
 function closeFirstLauncher(shell) {
@@ -29,6 +30,7 @@ export default {
       // Voila, which serves the playground, loads extensions too, but has no notebook editor.
       if (!app.commands.hasCommand("notebook:run-cell")) return;
       addStepping(app);
+      addTour(app);
       addHeadingLinks(app);
       addNewLines(app);
       if (startedByLab) {

@@ -1,5 +1,5 @@
 // A notebook while it is presented. jupyterlab-slideshow shows the slide of the active cell; this decides which it is.
-import { brokerState } from "./lessons.js";
+import { brokerState, isLecture } from "./lessons.js";
 import { follow, inputOf, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
 import { fitSlides } from "./slide_fit.js";
 import { chartsOf, layOut } from "./slide_layout.js";
@@ -63,7 +63,7 @@ export class SlideShow {
       this.voting?.update();
       onChange();
     };
-    this.isLecture = notebook.model.getMetadata("labkit")?.lecture === true;
+    this.isLecture = isLecture(notebook.model);
     notebook.toggleClass(LECTURE, this.isLecture);
     document.body.classList.toggle(LECTURE, this.isLecture);
     this.fit = fitSlides(notebook);
