@@ -302,7 +302,8 @@ def test_run_all_shows_each_experiment_of_a_lecture_while_it_runs(page, jupyterl
     gates = [tmp_path / name for name in ("first", "second", "third")]
     cells = []
     for gate in gates:
-        cells.append(nbformat.v4.new_markdown_cell(STEPS["long text"]))
+        # The browser doesn't lay out a cell that is several screens away.
+        cells += [nbformat.v4.new_markdown_cell(STEPS["long text"]) for _ in range(6)]
         cells.append(nbformat.v4.new_code_cell(GATED_EXPERIMENT.format(gate=gate, path=str(gate))))
     cells += [nbformat.v4.new_markdown_cell(STEPS["long text"]), nbformat.v4.new_code_cell("pass")]
     page.set_viewport_size({"width": 1280, "height": 720})

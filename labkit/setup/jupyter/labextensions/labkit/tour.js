@@ -4,14 +4,12 @@ import { follow, inputOf, outputOf } from "./scrolling.js";
 
 const RUN_ALL = ["notebook:run-all-cells", "notebook:restart-run-all"];
 
-/** Follow each of these cells while it runs, and end on the last output. */
-function followTour(notebook, cells) {
-  follow(notebook, () => {
-    const running = cells.find((cell) => cell.model?.executionState === "running");
-    const cell = running ?? cells.findLast((candidate) => candidate.model?.outputs.length);
-    const introduction = notebook.widgets[notebook.widgets.indexOf(cell) - 1];
-    return [outputOf(cell), inputOf(cell), introduction?.node];
-  });
+/** Return the elements to keep on screen: those of the running cell, or in the end those of the last output. */
+function currentStop(notebook) {
+  const running = notebook.widgets.find((cell) => cell.model.executionState === "running");
+  const cell = running ?? notebook.widgets.findLast((candidate) => candidate.model.outputs?.length);
+  const introduction = notebook.widgets[notebook.widgets.indexOf(cell) - 1];
+  return [outputOf(cell), inputOf(cell), introduction?.node];
 }
 
 export function addTour(app) {
@@ -19,13 +17,18 @@ export function addTour(app) {
   app.commands.execute = (command, args) => {
     const notebook = currentLesson(app);
     if (!RUN_ALL.includes(command) || !notebook || !isLecture(notebook.model)) return execute(command, args);
-    const cells = notebook.widgets.filter((cell) => cell.model.type === "code");
-    const changes = cells[0]?.model.stateChanged;
-    // Starting any earlier wouldn't last, because a click in the restart dialog ends the following.
-    function start(_, { name, newValue }) {
-      if (name === "executionState" && newValue === "running") followTour(notebook, cells);
+    let reveal = null;
+    function onStateChanged(_, { name, newValue }) {
+      if (name !== "executionState") return;
+      // Following can't start with the command, because a click in the restart dialog would end it.
+      if (newValue === "running") reveal ??= follow(notebook, () => currentStop(notebook));
+      // A cell that is far off the screen isn't laid out, so its new output doesn't cause a resize.
+      reveal?.();
     }
-    changes?.connect(start);
-    return execute(command, args).finally(() => changes?.disconnect(start));
+    const signals = notebook.widgets.map((cell) => cell.model.stateChanged);
+    for (const signal of signals) signal.connect(onStateChanged);
+    return execute(command, args).finally(() => {
+      for (const signal of signals) signal.disconnect(onStateChanged);
+    });
   };
 }
