@@ -87,6 +87,12 @@ class CallbackCode:
         remaining = {_name(call.func) for call in calls if (call.end_lineno or call.lineno) >= line}
         return remaining <= _LAST_STEPS and self.work_precedes([line])
 
+    def is_done_after_printing(self, word: str) -> bool:
+        """Return True if a callback prints this word, and only acks or exits after that."""
+        calls = [node for node in self._inside if isinstance(node, ast.Call)]
+        prints = [call for call in calls if _name(call.func) == "print" and word in ast.unparse(call)]
+        return any(self.is_done_at((call.end_lineno or call.lineno) + 1) for call in prints)
+
     def _resolve(self, callback: ast.expr | None) -> list[Function]:
         if isinstance(callback, ast.Lambda):
             return [callback]

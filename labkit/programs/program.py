@@ -52,6 +52,8 @@ class Program:
         # Called with the program and the text that ``wait_for`` waits for. It raises an error if that will never come,
         # and returns True if the program should no longer be waited for.
         self.on_wait: Callable[[Program, str], object] = lambda program, text: None
+        # Called with the program and that text once it has been printed. ``wait_for`` returns after this does.
+        self.on_printed: Callable[[Program, str], object] = lambda program, text: None
         self.signaled = False  # True once this object has sent the program a signal
         self.pid = 0
         self._lock = threading.Lock()
@@ -201,6 +203,7 @@ class Program:
         # print() writes a line in several pieces, and the caller may be about to kill the program.
         if text in self.output:
             becomes_true(line_is_complete, END_OF_LINE_TIMEOUT, poll=SIGNAL_POLL_INTERVAL)
+            self.on_printed(self, text)
 
     def _printed_last(self) -> str:
         return f"Its last output was:\n{self.last_lines()}"

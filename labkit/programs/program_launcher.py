@@ -257,6 +257,7 @@ class Programs:
                 started.append(launch(name, words, variables))
                 self.launched.append(started[-1])
                 started[-1].on_wait = self._stop_if_broken
+                started[-1].on_printed = self.probes.await_finished_task
                 self._actions.follow(started[-1])
                 if queue is not None and in_order:
                     self._await_consumers(started, environment, queue, before, timeout)

@@ -9,6 +9,7 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from pathlib import Path
 
 from labkit.base.log import ignoring
+from labkit.base.waiting import becomes_true
 from labkit.clients.connection_classes import blocking_advice
 from labkit.errors import BrokenProgramError, LabError
 from labkit.ledger import Kind, Ledger
@@ -21,12 +22,13 @@ from labkit.programs.program_notes import program_notes
 from labkit.programs.rejections import diagnose_rejections
 from labkit.programs.suspicions import Suspicions
 from labkit.programs.tracebacks import MAX_LINE_LENGTH, last_traceback, without_pika_log
-from labkit.programs.work_recorder import WorkRecorder
+from labkit.programs.work_recorder import POLL_INTERVAL, WorkRecorder
 
 LEARNERS_PROGRAMS = ("worker.py", "producer.py")
 REJECTION_DELAY = 1.0  # seconds for which the workers must have rejected everything before the lab says so
 OUTPUT_LINES = 5
 OUTPUT_DELAY = 2.0  # seconds for which a line must look hopeless before the lab says so
+REPORT_TIMEOUT = 2.0  # seconds for a worker to get from its last print() to its ack, on a busy computer
 
 
 def is_learners_program(command: object) -> bool:
@@ -206,6 +208,22 @@ class ProgramProbes:
         )
         self._progress = progress
         return self._suspicions.has_lasted("stuck", is_idle, OUTPUT_DELAY)
+
+    def await_finished_task(self, program: Program, text: str) -> None:
+        """If a worker has printed "sent" as its last step before the ack, wait until the record shows that too.
+
+        The caller may be about to kill the worker, and a task that was killed in between would count as unfinished.
+        """
+        script = self._scripts.get(program)
+        if script is None or not script.shows_work or not script.code.is_done_after_printing("sent"):
+            return
+        line = AwaitedLine(_name(program), text, program.output, script.strings)
+
+        def is_settled() -> bool:
+            return line.is_in_record(self._ledger) or program.exit_code is not None
+
+        if line.is_about_work and text.startswith("sent"):
+            becomes_true(is_settled, REPORT_TIMEOUT, poll=POLL_INTERVAL)
 
     def check_awaited_line(self, program: Program, text: str, *, publishing: bool) -> bool:
         """Return True if the experiment should go on although the program hasn't printed ``text``.

@@ -72,3 +72,16 @@ def test_work_follows_an_ack_exactly_if_running_the_callback_shows_it(levels):
     names["work"](Channel(), Channel(), None, b"")
     line = source[: source.index(ACK)].count("\n") + 1
     assert CallbackCode(ast.parse(source)).work_follows([line]) == (calls[-1] == "send")
+
+
+@pytest.mark.parametrize(
+    ("body", "is_done"),
+    [
+        (f"send()\nprint('sent', body)\n{ACK}", True),
+        (f"send()\nprint(\n    f'sent {{body}}',\n)\n{ACK}", True),
+        (f"print('sent', body)\nsend()\n{ACK}", False),
+        (f"send()\nprint('done', body)\n{ACK}", False),
+    ],
+)
+def test_a_line_ends_the_work_only_if_nothing_but_the_ack_follows_it(body, is_done):
+    assert CallbackCode(ast.parse(script(body))).is_done_after_printing("sent") == is_done

@@ -410,3 +410,31 @@ def test_tab_completion_offers_the_everyday_calls(lab):
     offered = [name for name in dir(lab) if not name.startswith("_")]
     assert {"queue", "workers", "program", "publish", "finish", "run"} <= set(offered)
     assert len(offered) <= 30 and "abandon" not in offered
+
+
+# As on a busy computer, the worker is held up right after its line has appeared.
+STALLING_PRINT = """def stall(text):
+    os.write(1, text.encode())
+    if text.endswith("\\n"):
+        time.sleep(0.4)
+
+
+sys.stdout = types.SimpleNamespace(write=stall, flush=list)
+log = open"""
+
+
+@pytest.mark.parametrize(("later_work", "times"), [("pass", 2), ("time.sleep(1.5)", 1)])
+def test_a_kill_after_sent_finds_the_task_finished_unless_more_work_follows(lab, start, later_work, times):
+    replacements = {
+        "BODY": f'process(body)\n    print("sent", body)\n    {later_work}\n    {ACK}',
+        "threading, time": "sys, time, types",
+        "log = open": STALLING_PRINT,
+    }
+    tap = lab.tap()
+    (ben,) = start(replacements, names=["Ben"])
+    tap.swallow_ack("Ben")
+    publish(lab, ["send"])
+    ben.wait_for("sent")
+    ben.kill()
+    lab.workers(1, "tasks", names=["Ada"])
+    assert lab.finish().facts.times_processed["t-1"] == times
