@@ -18,6 +18,7 @@ from tornado import web
 from tornado.httpserver import HTTPServer
 from tornado.iostream import IOStream
 
+from labkit.base.package_files import read_text
 from labkit.classroom.voting.room import Room, RoomFullError, VotingClosedError
 
 MAX_BODY = 1024  # bytes
@@ -27,7 +28,7 @@ MAX_VOTER_RATE = 10  # requests per second
 MAX_ADDRESS_RATE = 2000  # requests per second; a whole room may share one IP address
 REQUEST_TIMEOUT = 10  # seconds for the headers, and again for the body
 VOTER_ID = re.compile("[0-9a-f]{32}")
-PAGE = Path(__file__).with_name("phone.html").read_text(encoding="utf-8")
+PAGE = read_text(Path(__file__).with_name("phone.html"))
 HEADERS = {
     "Cache-Control": "no-store",
     "Connection": "close",
