@@ -51,6 +51,7 @@ from labkit import brokers, management  # noqa: E402
 from labkit.brokers.compose_broker import ComposeBroker  # noqa: E402
 from labkit.brokers.private_broker import PrivateBroker  # noqa: E402
 from labkit.brokers.remote_broker import RemoteBroker  # noqa: E402
+from labkit.classroom.sandbox import find_sandbox  # noqa: E402
 from labkit.errors import LabError  # noqa: E402
 from labkit.lab import Lab  # noqa: E402
 from labkit.ledger import Ledger  # noqa: E402
@@ -165,6 +166,25 @@ def installation():
             python_packages.prepare_uv()
     except LabError as error:
         missing(str(error))
+
+
+@pytest.fixture(scope="session")
+def any_bubblewrap(installation, tmp_path_factory):
+    """The path of a bubblewrap that works here, or the error that says why not. Classes find the same download."""
+    try:
+        return find_sandbox(tmp_path_factory.mktemp("trial")).program
+    except LabError as error:
+        return error
+
+
+@pytest.fixture(scope="session")
+def bubblewrap(any_bubblewrap):
+    """The path of bubblewrap, for a test that needs a sandbox."""
+    if sys.platform != "linux":
+        pytest.skip(str(any_bubblewrap))
+    if isinstance(any_bubblewrap, LabError):
+        missing(str(any_bubblewrap))
+    return any_bubblewrap
 
 
 @pytest.fixture(scope="session")

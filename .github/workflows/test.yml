@@ -44,6 +44,9 @@ jobs:
         run: |
           choco install rabbitmq --yes --no-progress
           "ERLANG_HOME=$([Environment]::GetEnvironmentVariable('ERLANG_HOME', 'Machine'))" >> $env:GITHUB_ENV
+      - name: Allow the user namespaces that a class's sandboxes need
+        if: runner.os == 'Linux'
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: python -m labkit test --yes
         env:
           LABKIT_BROKER: ${{ matrix.broker }}
@@ -63,6 +66,8 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
+      - name: Allow the user namespaces that a class's sandboxes need
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: python -m labkit test --yes --brokers 3.10 tests/core
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -79,4 +84,6 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
+      - name: Allow the user namespaces that a class's sandboxes need
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: python -m labkit test --night --yes

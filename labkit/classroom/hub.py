@@ -1,7 +1,7 @@
 """Run JupyterHub for a class: one address, and behind it a JupyterLab for each member, with the class's broker.
 
-All servers run as the user who started the class, so members who try can read each other's files: this is for a class
-that trusts each other. https://jupyterhub.readthedocs.io
+All servers run as the user who started the class, so only a ``sandbox`` keeps members out of each other's files.
+https://jupyterhub.readthedocs.io
 """
 
 from __future__ import annotations
@@ -31,20 +31,22 @@ from labkit.base.log import SWITCH, ignoring
 from labkit.base.ports import LOOPBACK, port_free
 from labkit.brokers import Broker
 from labkit.brokers.ports import free_port
-from labkit.brokers.private_broker import PrivateBroker
+from labkit.brokers.private_broker import ERLANG_PROCESSES
 from labkit.classroom.roster import CLASS, Member, Roster
+from labkit.classroom.sandbox import Sandbox
 from labkit.classroom.tls_proxy import TlsProxy
 from labkit.errors import SetupError
 from labkit.lesson import votes
 from labkit.setup.course_folder import COURSE_VARIABLE
 
 SETTINGS = "LABKIT_CLASS"  # an environment variable: what hub_config.py has to know, as JSON
-# fast_jupyter saves two seconds for each of thirty servers.
 PYTHON = [sys.executable, "-m", "labkit.setup.fast_jupyter"]
 READY_TIMEOUT = 90.0  # seconds until the hub must answer
 SERVER_TIMEOUT = 300.0  # seconds until a member's server must be ready, while all others start, too
 PARALLEL_STARTS = 4  # of servers; more of them only slow each other down
 END_TIMEOUT = 60.0  # seconds in which the hub must end all servers
+SERVER_END_TIMEOUT = 50  # seconds in which a server must stop its kernels and private nodes
+SERVER_LOGS = "logs"  # in the class's folder: a file for each member
 REQUEST_TIMEOUT = 30.0  # seconds
 POLL_INTERVAL = 0.2  # seconds between two requests for a server that is starting
 MAX_STARTS = 2  # of a server: on a busy machine the first start can exceed a timeout of JupyterHub's
@@ -81,13 +83,22 @@ class Hub:
     fingerprint = ""  # of the certificate that browsers warn of; without ``lan`` there is none
 
     def __init__(
-        self, roster: Roster, broker: Broker, *, port: int, alone: str = "", lan: bool = False
+        self,
+        roster: Roster,
+        broker: Broker,
+        *,
+        port: int,
+        alone: str = "",
+        lan: bool = False,
+        sandbox: Sandbox | None = None,
     ) -> None:
         """Start the hub; ``alone`` names lessons for which each learner gets a private node.
 
         With ``lan`` the page is open to the network, encrypted; else only to this machine. Raises SetupError if the hub
         does not start.
         """
+        # A sandbox can't see a node that was left running, and would start a second one on the same files.
+        end_leftover_nodes(roster)
         inside, *others = free_ports(3, but=port)
         self.roster, self.url, self.log = roster, f"http://{LOOPBACK}:{port}", roster.home / "hub.log"
         self._proxies: list[TlsProxy] = []
@@ -119,6 +130,7 @@ class Hub:
             "runtime": str(self._runtime),
             "token": token,
             "alone": alone,
+            "bubblewrap": str(sandbox.program) if sandbox else "",
             "ports": [inside if lan else port, *others],
             "directions": directions,
         }
@@ -181,16 +193,21 @@ class Hub:
         except subprocess.TimeoutExpired:
             processes.kill(psutil.Process(self._process.pid))
             self._process.wait()
-        with ThreadPoolExecutor() as pool:
-            pool.map(self._stop_own_broker, self.roster)
+        end_leftover_nodes(self.roster)
         shutil.rmtree(self._runtime, ignore_errors=True)
 
-    def _stop_own_broker(self, member: Member) -> None:
-        """Stop the private nodes that lessons have started for this member."""
-        for cluster in (False, True):
-            node = PrivateBroker(root=self.roster.folder(member), cluster=cluster)
-            if node.in_use():
-                node.stop(on_progress=lambda _: None)
+
+def end_leftover_nodes(roster: Roster) -> None:
+    """End the private nodes that have outlived their members' servers, without reading any member's files."""
+    folders = [roster.folder(member).parent.resolve() / member.name for member in roster]
+    for process in psutil.process_iter():
+        with ignoring(*processes.INSPECTION_ERRORS):
+            if not process.name().startswith(ERLANG_PROCESSES):
+                continue
+            database = process.environ().get("RABBITMQ_MNESIA_BASE")
+            if database and any(map(Path(database).resolve().is_relative_to, folders)):
+                processes.resume(process)
+                processes.end(process, END_TIMEOUT)
 
 
 class HubApi:

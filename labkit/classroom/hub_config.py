@@ -6,6 +6,7 @@ import atexit
 import json
 import os
 import signal
+import subprocess
 import sys
 import threading
 from pathlib import Path
@@ -20,12 +21,18 @@ from tornado.web import HTTPError
 
 from labkit import brokers
 from labkit.base.ports import LOOPBACK
-from labkit.classroom import overview, teacher_page
-from labkit.classroom.hub import END_TIMEOUT, PYTHON, SERVER_TIMEOUT, SETTINGS, environment
+from labkit.classroom import overview, sandbox, teacher_page
+from labkit.classroom.hub import (
+    END_TIMEOUT,
+    SERVER_END_TIMEOUT,
+    SERVER_LOGS,
+    SERVER_TIMEOUT,
+    SETTINGS,
+    environment,
+)
 from labkit.classroom.join_class import CODE, PATH
 from labkit.classroom.roster import TEACHER, Roster
 from labkit.setup import jupyter_settings
-from labkit.setup.lesson_copies import Copies, copies_folder
 
 LOGIN_FORM = """
 <form action="{{authenticator_login_url}}" method="post" style="max-width:20em; margin:10vh auto; font-size:1.6em">
@@ -38,6 +45,7 @@ LOGIN_FORM = """
   {% endif %}
   <button style="font:inherit; margin-top:.5em">Join the class</button>
 </form>"""
+SERVER = [sys.executable, "-m", "labkit.classroom.member_server"]
 
 settings = json.loads(os.environ[SETTINGS])
 home = Path(settings["home"])
@@ -59,6 +67,29 @@ class Server(SimpleLocalProcessSpawner):
 
     will_resume = True
 
+    def make_preexec_fn(self, name: str) -> None:
+        """Leave the working directory to ``popen_kwargs``."""
+
+    async def start(self) -> Any:
+        """Start the server with a log of its own, because a member can read whatever their server has open."""
+        folder = Path(self.home_dir)
+        directory = folder
+        self.cmd = SERVER
+        if settings["bubblewrap"]:
+            self.cmd = sandbox.Sandbox(Path(settings["bubblewrap"]), home).command(folder, SERVER)
+            directory = home
+        (home / SERVER_LOGS).mkdir(exist_ok=True)
+        with (home / SERVER_LOGS / f"{self.user.name}.log").open("wb") as log:
+            self.popen_kwargs = {"cwd": directory, "stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
+            return await super().start()
+
+    async def stop(self, now: bool = False) -> None:
+        """Give a sandboxed server the time to stop its private nodes, which would be killed with the sandbox."""
+        if settings["bubblewrap"] and not now and await self.poll() is None:
+            sandbox.interrupt(self.pid)
+            await self.wait_for_death(self.interrupt_timeout)
+        await super().stop(now)
+
 
 # This would delete the logins of servers that do not run yet.
 JupyterHub.cleanup_oauth_clients = lambda _: None
@@ -76,11 +107,10 @@ class Directions(BaseHandler):
 
 
 def prepare(spawner: Any) -> None:
-    """Prepare the folder and the environment of a member's server before it starts."""
+    """Prepare the environment of a member's server. The server fills the member's folder itself."""
     member = roster[spawner.user.name]
     folder = roster.folder(member)
-    Copies(mine=copies_folder(folder)).refresh()
-    overview.write_overview(folder)
+    folder.mkdir(parents=True, exist_ok=True)
     spawner.home_dir, spawner.default_url = str(folder), f"/lab/tree/{overview.FILE}"
     spawner.environment = environment(member, roster, broker, alone=settings["alone"]) | {
         **jupyter_settings.VARIABLES,
@@ -89,8 +119,6 @@ def prepare(spawner: Any) -> None:
         "JUPYTER_RUNTIME_DIR": str(Path(settings["runtime"]) / member.name),
     }
     if member.name == TEACHER:
-        (folder / "class.ipynb").unlink(missing_ok=True)  # the teacher's page of earlier releases
-        overview.write_plans(folder)
         spawner.environment |= {
             teacher_page.ADDRESS: settings["address"],
             teacher_page.FINGERPRINT: settings["fingerprint"],
@@ -126,9 +154,8 @@ c.JupyterHub.services = [{"name": "labkit", "api_token": settings["token"]}]
 scopes = ["admin:users", "admin:servers"]
 c.JupyterHub.load_roles = [{"name": "starts-servers", "services": ["labkit"], "scopes": scopes}]
 c.JupyterHub.spawner_class = Server
-c.Spawner.cmd = [*PYTHON, "jupyterhub.singleuser"]
 # With TCP, thirty servers that start at the same time would choose the same free ports for their kernels.
-cookie = f"--ServerApp.cookie_secret_file={home / 'cookie'}"
-c.Spawner.args = ["--KernelManager.transport=ipc", cookie, "--allow-root"]
+c.Spawner.args = ["--KernelManager.transport=ipc", "--allow-root"]
+c.Server.interrupt_timeout = SERVER_END_TIMEOUT
 c.Spawner.start_timeout = c.Spawner.http_timeout = int(SERVER_TIMEOUT)
 c.Spawner.pre_spawn_hook = prepare

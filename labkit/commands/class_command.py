@@ -14,6 +14,7 @@ import os
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from labkit.base.ports import port_free
 from labkit.base.progress import say, say_if_possible, waiting
@@ -21,9 +22,20 @@ from labkit.base.words import some
 from labkit.commands import arguments, start_command
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
+from labkit.setup.course_folder import notebooks_in
+
+if TYPE_CHECKING:
+    from labkit.classroom.sandbox import Sandbox
 
 HOME = bootstrap.STATE / "class"
 FIRST_PORT = 8000
+SANDBOXED = (
+    "Each learner's sandbox hides your files and other learners' work. SECURITY.md lists what's shared."
+)
+NOT_SANDBOXED = (
+    "Learners are NOT sandboxed. Each of them can run programs as you, and can read, change or delete all your\n"
+    "files, including everyone's work, login codes and grades. Host only people you trust."
+)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -53,6 +65,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--lan",
         action="store_true",
         help="serve the class to the local network over HTTPS (default: this machine only)",
+    )
+    parser.add_argument(
+        "--no-sandbox",
+        action="store_true",
+        help="let learners read and change all your files and each other's (default: on Linux, each learner gets a"
+        " sandbox)",
     )
     parser.add_argument(
         "--export",
@@ -96,20 +114,37 @@ def run(args: argparse.Namespace) -> int:
     if args.port and not port_free(args.port):  # before the installation, which can take minutes
         raise PortTakenError(f"Port {args.port} is already in use.", do="Choose another port with --port.")
     bootstrap.ensure_environment(args.argv, also=[bootstrap.CLASS_REQUIREMENTS])
-    if not os.environ.get("LABKIT_AMQP_URL"):
-        # A broker of the class's own, on which the user guest has a secret password.
-        os.environ |= {"LABKIT_BROKER": "node", "LABKIT_PRIVATE": "1", "LABKIT_HOME": str(HOME)}
     from labkit.classroom.hub import lock
 
     with lock(HOME):
-        return _hold(args)
+        start_command.inspect_course()
+        sandbox = None if args.no_sandbox else _available_sandbox()
+        if not os.environ.get("LABKIT_AMQP_URL"):
+            # A broker of the class's own, on which the user guest has a secret password.
+            os.environ |= {"LABKIT_BROKER": "node", "LABKIT_PRIVATE": "1", "LABKIT_HOME": str(HOME)}
+        return _hold(args, sandbox)
 
 
-def _hold(args: argparse.Namespace) -> int:
+def _available_sandbox() -> Sandbox | None:
+    """Return the sandbox for the class's servers, or say why there is none."""
+    from labkit.classroom.bytecode import compile_modules
+    from labkit.classroom.sandbox import find_sandbox
+
+    try:
+        sandbox = find_sandbox(HOME)
+    except SetupError as error:
+        say(f"The class will run without sandboxes. {error.what}\n  → {error.do}")
+        return None
+    with waiting("Compiling Python modules for the sandboxes"):
+        compile_modules()
+    return sandbox
+
+
+def _hold(args: argparse.Namespace, sandbox: Sandbox | None) -> int:
     """Start the broker, the hub and all servers, and run until Ctrl-C or SIGTERM."""
     from labkit import management
     from labkit.classroom import accounts
-    from labkit.classroom.hub import Hub, free_ports
+    from labkit.classroom.hub import SERVER_LOGS, Hub, free_ports
     from labkit.classroom.listener import VoteListener
     from labkit.classroom.login_slips import write_slips
     from labkit.classroom.own_brokers import lessons_with_own_broker
@@ -117,7 +152,6 @@ def _hold(args: argparse.Namespace) -> int:
     from labkit.classroom.roster import CLASS, TEACHER, Roster
     from labkit.lesson.votes import CHECK
 
-    start_command.inspect_course()
     alone = " ".join(lessons_with_own_broker(waits_for_restarts=args.restarts == "wait"))
     roster = Roster(HOME)
     roster.grow(args.learners)
@@ -130,7 +164,9 @@ def _hold(args: argparse.Namespace) -> int:
             listener = VoteListener(roster.url(roster[TEACHER], broker, CLASS), results.add, CHECK)
             with (
                 contextlib.closing(listener),
-                contextlib.closing(Hub(roster, broker, port=port, alone=alone, lan=args.lan)) as hub,
+                contextlib.closing(
+                    Hub(roster, broker, port=port, alone=alone, lan=args.lan, sandbox=sandbox)
+                ) as hub,
                 _until_ctrl_c(),
             ):
                 say(f"\nThe class is running at {hub.url}")
@@ -144,6 +180,7 @@ def _hold(args: argparse.Namespace) -> int:
                     say(f"  {member.name:<12} {member.code}")
                 slips = write_slips(roster, hub.url, hub.fingerprint)
                 say(f"To hand them out, print this page and cut it into slips:\n  {slips}")
+                say(f"\n{SANDBOXED if sandbox else NOT_SANDBOXED}")
                 say("\nStarting a JupyterLab server for everyone. Learners can log in now.")
                 failed = []
                 with waiting("Starting the servers") as show:
@@ -151,7 +188,9 @@ def _hold(args: argparse.Namespace) -> int:
                         show(count, len(list(roster)))
                         failed += [] if ready else [member.name]
                 if failed:
-                    say(f"JupyterLab didn't start for {some(failed)}. See the log in {hub.log}.")
+                    say(
+                        f"JupyterLab didn't start for {some(failed)}. See {hub.log} and {HOME / SERVER_LOGS}."
+                    )
                     say(
                         "The lab will try again when the affected learners log in. Any other servers are ready."
                     )
@@ -182,4 +221,8 @@ def _export(args: argparse.Namespace) -> int:
         say(f"  {note}")
     say(f"{'Updated the results in' if existed else 'Saved the results to'} {args.export}.")
     say("Login codes are passwords, so share the table only without its 'code' column.")
+    if notebooks_in(args.export.parent):
+        say(
+            "If that folder is your course, move the table elsewhere, because learners can read a course's files."
+        )
     return 0

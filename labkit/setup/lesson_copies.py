@@ -110,6 +110,14 @@ class Copies:
             )
             say(f"  → To get the new version and keep yours as a backup, run `{reset_command(short)}`.")
 
+    def paths(self) -> list[Path]:
+        """Return every file that ``refresh`` may read or write in the learner's folder."""
+        files = [*map(Path, (*self._names(), *FORMER_NAMES.values())), *self.programs.files()]
+        pictures = [path.relative_to(self._originals) for path in self._originals.glob("images/**/*")]
+        return [self._mine / file for file in (*files, *pictures)] + [
+            self._remembered / file for file in files
+        ]
+
     def reset(self, lesson: str) -> list[tuple[Path, Path | None]]:
         """Copy a lesson again: "03", the name of its file, or "all". An old copy is renamed, with the date in its name.
 

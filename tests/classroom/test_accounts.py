@@ -16,10 +16,12 @@ from labkit import management
 from labkit.brokers import connect
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.classroom import accounts
+from labkit.classroom.bytecode import compile_modules
 from labkit.classroom.hub import environment
 from labkit.classroom.listener import VoteListener
 from labkit.classroom.results import Results
 from labkit.classroom.roster import CLASS, TEACHER, Roster
+from labkit.classroom.sandbox import Sandbox
 from labkit.errors import LabError
 from labkit.lab import Lab
 from labkit.lesson import votes
@@ -166,9 +168,13 @@ def test_a_member_reaches_a_broker_by_url_as_the_teacher_does(others, tmp_path):
 
 
 @pytest.mark.timeout(1800)
-def test_a_whole_class_runs_a_lesson_on_one_broker(broker, members, request, tmp_path):
+def test_a_whole_class_runs_a_lesson_on_one_broker(broker, members, any_bubblewrap, request):
     members.grow(learners := request.config.getoption("--learners"))
     lesson = "01_round_robin" if learners > FEW else "00_start_here"
+    sandbox = None
+    if not isinstance(any_bubblewrap, LabError):
+        sandbox = Sandbox(any_bubblewrap, members.home)
+        compile_modules()
     with management.of(broker) as api:
         accounts.create_accounts(members, broker, api)
 
@@ -179,9 +185,10 @@ def test_a_whole_class_runs_a_lesson_on_one_broker(broker, members, request, tmp
         if learners <= FEW and member != members.learners[0]:
             first = next(index for index, cell in enumerate(notebook.cells) if "live.watch(" in cell.source)
             del notebook.cells[first + 1 : -1]
-        (work := tmp_path / member.name).mkdir()
+        (work := members.folder(member)).mkdir(parents=True, exist_ok=True)
         client = NotebookClient(notebook, timeout=300, resources={"metadata": {"path": str(work)}})
-        with kernel_of(client, env=os.environ | environment(member, members, broker)):
+        variables = os.environ | environment(member, members, broker) | {"HOME": str(work)}
+        with kernel_of(client, sandbox=sandbox, env=variables):
             for cell in notebook.cells:
                 run(client, cell)
 

@@ -1,10 +1,13 @@
 """A whole class: ``labkit class`` in a terminal, and a learner and the teacher in browsers."""
 
 import base64
+import contextlib
 import csv
+import json
 import os
 import re
 import socket
+import ssl
 import sys
 from types import SimpleNamespace
 
@@ -12,6 +15,8 @@ import nbformat
 import psutil
 import pytest
 import requests
+import websocket
+from jupyter_client.session import Session
 from support import anonymous_requests
 from support.browsing import READY, run_all
 from support.command_line import labkit_here
@@ -47,10 +52,10 @@ ASKS = [
 
 
 @pytest.fixture(scope="module")
-def school(rabbitmq, tmp_path_factory):
+def school(rabbitmq, any_bubblewrap, tmp_path_factory):
     """The address of a class for the network, and its codes by name; its processes end afterwards.
 
-    One of its learners has a file where their folder should be.
+    One of its learners has a file where their folder should be, and the other has a link to a file of the teacher's.
     """
     home = tmp_path_factory.mktemp("school")
     asks = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(source) for source in ASKS])
@@ -59,6 +64,8 @@ def school(rabbitmq, tmp_path_factory):
     nbformat.write(asks, work / "asks.ipynb")
     (work / anonymous_requests.PRIVATE_PICTURE).write_bytes(b"the learner's own")
     (work.parent / BROKEN).touch()
+    (home / "diary.txt").write_text("private")
+    (work / "overview.md").symlink_to(home / "diary.txt")
     options = ["--allow-root"] if os.geteuid() == 0 else []
     command = [sys.executable, "-c", CLASS, "--lan", "--learners", 2, *options]
     with Program(*command, LABKIT_HOME=home, LABKIT_BROKER="node") as program:
@@ -73,6 +80,7 @@ def school(rabbitmq, tmp_path_factory):
             codes=codes,
             fingerprint=fingerprint,
             failed=failed,
+            home=home,
             management=PrivateBroker(root=home / ".labkit" / "class").management_url.partition("//")[2],
         )
         program.interrupt()
@@ -80,6 +88,60 @@ def school(rabbitmq, tmp_path_factory):
         program.interrupt()  # once more does not disturb that
         assert program.end(120) == 0
         until(lambda: not any(map(psutil.Process.is_running, family)), "the class's processes to be gone")
+    if node_log := next(work.glob(".labkit/node/log/rabbit.log"), None):
+        assert "is stopped" in node_log.read_text(encoding="utf-8"), "the learner's node wasn't killed"
+
+
+def run_as(name, school, code):
+    """Run code in a new kernel of this member's server, and return the JSON that it displays."""
+    with requests.Session() as browser:
+        browser.get(f"{school.address}/hub/login", verify=False, timeout=60)
+        form = {"username": "code", "password": school.codes[name], "_xsrf": browser.cookies["_xsrf"]}
+        browser.post(f"{school.address}/hub/login", data=form, verify=False, timeout=60)
+        server = f"{school.address}/user/{name}"
+        token = re.search(r'"token": "(\w+)"', browser.get(f"{server}/lab", verify=False, timeout=60).text)[1]
+    headers = {"Authorization": f"token {token}"}
+    kernel = requests.post(f"{server}/api/kernels", headers=headers, verify=False, timeout=60).json()["id"]
+    url = f"{server.replace('https', 'wss')}/api/kernels/{kernel}/channels"
+    channels = websocket.create_connection(url, STARTED, header=headers, sslopt={"cert_reqs": ssl.CERT_NONE})
+    with contextlib.closing(channels):
+        request = Session().msg("execute_request", {"code": code, "silent": False}) | {"channel": "shell"}
+        channels.send(json.dumps(request, default=str))
+        while True:
+            message = json.loads(channels.recv())
+            assert message["msg_type"] != "error", message["content"]["evalue"]
+            if message["msg_type"] == "execute_result":
+                return message["content"]["data"]["application/json"]
+
+
+LOOKS_AROUND = """
+import os, pathlib, psutil
+from IPython.display import JSON
+from labkit import Lab
+with Lab("04", progress=False) as lab:
+    kind = lab.broker.kind
+files = [str(file) for file in pathlib.Path({home!r}).rglob("*") if file.is_file() and "rabbitmq-" not in str(file)]
+JSON({{
+    "broker": kind,
+    "other files": [file for file in files if not file.startswith(os.environ["HOME"])],
+    "log": os.readlink(f"/proc/{{os.getppid()}}/fd/2"),
+    "servers": sum("labkit.classroom.member_server" in process.cmdline()[:3] for process in psutil.process_iter()),
+}})
+"""
+
+
+@pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")
+def test_a_learners_kernel_runs_a_private_node_and_finds_nobody_elses_files(school, bubblewrap):
+    home = school.home / ".labkit" / "class"
+    found = run_as("learner-01", school, LOOKS_AROUND.format(home=str(school.home)))
+    assert (home / "codes.json").exists() and (home / "work" / "teacher" / "overview.md").exists()
+    assert found["other files"] == []
+    assert found["log"] == str(home / "logs" / "learner-01.log")
+    assert found["servers"] == 1
+    assert found["broker"] == "node"
+    assert (school.home / "diary.txt").read_text() == "private"
+    secrets = [home / "cookie", *home.glob("work/*/.jupyter/cookie_secret")]
+    assert len({file.read_bytes() for file in secrets}) == 3
 
 
 def test_a_server_that_fails_is_named_and_does_not_end_the_class(school):

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import sys
 import tempfile
 import threading
 from pathlib import Path
@@ -86,8 +87,11 @@ def problems(notebook):
 
 
 @contextlib.contextmanager
-def kernel_of(client, **settings):
-    """Run the kernel of a NotebookClient within the block; ``settings`` are for its process, such as ``env``."""
+def kernel_of(client, sandbox=None, **settings):
+    """Run the kernel of a NotebookClient within the block; ``settings`` are for its process, such as ``env``.
+
+    In a ``sandbox``, the kernel can write only to its working directory.
+    """
     if folder := client.resources.get("metadata", {}).get("path"):
         settings["env"] = {"JPY_SESSION_NAME": str(Path(folder, NOTEBOOK)), **settings.get("env", os.environ)}
     with tempfile.TemporaryDirectory() as sockets:
@@ -96,6 +100,15 @@ def kernel_of(client, **settings):
             manager = client.create_kernel_manager()
             manager.transport = "ipc"
             manager.ip = str(Path(sockets, "kernel"))
+        if sandbox:
+            manager.connection_file = str(Path(sockets, "kernel.json"))
+            command = sandbox.command(Path(folder), [sys.executable, *manager.kernel_spec.argv[1:]])
+            # In a class, the server is inside the sandbox too, so the sockets don't have to be shared.
+            end_of_mounts = command.index("--chdir")
+            command[end_of_mounts:end_of_mounts] = ["--bind", sockets, sockets]
+            manager.kernel_spec.argv = command
+            # The kernel would exit as soon as it didn't find its parent process.
+            settings["independent"] = True
         with client.setup_kernel(**settings):
             yield client
 
