@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import re
 
+from labkit.lesson.lesson_file import LAB_NAME
 from labkit.setup.course_folder import NOTEBOOKS, lesson_folder, notebooks_in, read_notebook, source_of
 
-LAB_NAME = re.compile(r"""^lab = Lab\(\s*["']([^"'\s]+)""", re.MULTILINE)
 RESTARTS = re.compile(r"survival\.interrupt\(|bad_week\(|(?:restart|kill)_broker\(|panels\.durability\(")
 
 

@@ -1,7 +1,8 @@
 """Run lessons from top to bottom, and save each one as an HTML page that you can read, print or hand in.
 
-If you pass the path of your own copy, the page shows the answers and outputs that you saved. A copy without any
-outputs is run first. The pages come with an index, and work without a kernel, a broker or a network connection.
+If you pass the path of your own copy, the page shows the answers and outputs that you saved. It says when you saved
+them and which exercises are solved, and warns if newer answers are missing. A copy without any outputs is run first.
+The pages come with an index, and work without a kernel, a broker or a network connection.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from labkit.setup.lesson_copies import Copies, copies_folder
 
 if TYPE_CHECKING:
     from labkit.lesson.handout import ExecutedNotebook
+    from labkit.lesson.handout.saved_work import SavedWork
 
 SECONDS_EACH = 45  # that a lesson takes on two cores
 
@@ -55,6 +57,7 @@ def run(args: argparse.Namespace) -> int:
     paths = [path for lesson in args.lessons or ["all"] for path in _files(lesson)]
     arguments.ensure_environment(args)
     from labkit.lesson import handout
+    from labkit.lesson.handout.saved_work import saved_work
 
     start_command.inspect_course()
     args.to = args.to or copies_folder() / "report"
@@ -62,6 +65,8 @@ def run(args: argparse.Namespace) -> int:
     if args.pdf and system_packages.browser() is None:
         system_packages.install_browser(yes=args.yes)
     saved, notebooks = {path: _saved(path) for path in paths}, []
+    # A notebook can be saved again while another one runs.
+    saved_at = {path: path.stat().st_mtime for path in paths}
     with contextlib.ExitStack() as undo:
         if unrun := [path for path in paths if saved[path] is None]:
             minutes = max(1, round(len(unrun) * SECONDS_EACH / 60))
@@ -73,13 +78,28 @@ def run(args: argparse.Namespace) -> int:
             notebooks.append(notebook := saved[path] or next(handout.run_notebooks([path])))
             page = args.to / f"{notebook.name}.html"
             names = {other.stem for other in (*paths, *args.to.glob("*.html"))}
-            page.write_text(handout.page(notebook, names, _author(args.name, path)), encoding="utf-8")
-            say(f"  {'✔' if notebook.good else '✘'} {notebook.summary}")
+            work = None if path.parent == lesson_folder() else saved_work(notebook, saved_at[path])
+            markup = handout.page(notebook, names, _author(args.name, path), work=work)
+            page.write_text(markup, encoding="utf-8")
+            _say_summary(notebook, work)
             if args.pdf:
                 _print(page)
     (args.to / "index.html").write_text(handout.index(notebooks), encoding="utf-8")
     say(f"\n{args.to / 'index.html'}")
     return 0 if all(one.good for one in notebooks) else 1
+
+
+def _say_summary(notebook: ExecutedNotebook, work: SavedWork | None) -> None:
+    """Print how a notebook ran and, for a learner's own, what its page has and lacks."""
+    symbol = "!" if work and work.missing else "✔"
+    say(f"  {symbol if notebook.good else '✘'} {notebook.summary}")
+    if work is None:
+        return
+    for line in work.lines:
+        say(f"    {line}")
+    if work.missing:
+        say(f"    {work.warning}")
+        say("    → Save the notebook, and run this command again.")
 
 
 def _saved(path: Path) -> ExecutedNotebook | None:

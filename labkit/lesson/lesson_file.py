@@ -11,11 +11,13 @@ from typing import Any
 
 from labkit.base.log import logger
 from labkit.errors import UsageError
+from labkit.lab import open_labs
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.notebook_paths import likely_notebooks, named_notebook
 from labkit.setup.course_folder import KEEPS, notebooks_in, read_notebook, source_of
 
 SET_UP = re.compile(r"^lab = Lab\(", re.MULTILINE)
+LAB_NAME = re.compile(r"""^lab = Lab\(\s*["']([^"'\s]+)""", re.MULTILINE)
 # The lessons call their answers module; copies of earlier releases report the outcome in the cell itself.
 OUTCOME = re.compile(r"\banswers_\w+\.(?:reveal|check)_|\.reveal\(|lesson\.claims\(")
 HEADING = re.compile(r"#{1,3} ")  # smaller ones divide a section
@@ -118,6 +120,18 @@ def find_lesson(variables: Mapping[str, Any], source: str, *, trust_name: bool =
     if any(SET_UP.search(code) for code in sources):
         lessons += [lesson for lesson in _read_all(likely_notebooks()) if lesson.set_up.strip() in sources]
     return max(lessons, key=lambda lesson: lesson.count_cells(sources), default=None)
+
+
+def lab_name() -> str:
+    """Return what identifies this kernel's lesson under any file name: the "02" of ``Lab("02")``, or else ""."""
+    named = named_notebook({})
+    lesson = _read(named) if named else None
+    saved = LAB_NAME.search(lesson.set_up) if lesson else None
+    # The named file may be gone, or be another lesson by now. Labs that panels and exercises open come later.
+    names = [str(lab.lesson) for lab in open_labs.labs()]
+    if saved and (saved[1] in names or not names):
+        return saved[1]
+    return names[0] if names else ""
 
 
 def lesson_metadata(metadata: Mapping[str, Any], key: str) -> str:

@@ -4,6 +4,9 @@ A message has the question, the answer, the lesson, and a random word for this J
 of an exercise has the learner's account, and no such word, so that it does not tell whose the answers are. Messages go
 to the exchange ``votes`` in the class's own virtual host, where a learner may publish answers and nothing else.
 
+The teacher's side finds the lesson by the question, so a notebook can have any name. The lab's name and the file's name
+only tell it which lesson a learner is in, and decide between lessons that ask the same question.
+
 Because votes are anonymous, nothing stops a learner from writing a program that votes twice. The teacher can still see
 who is connected in the management UI.
 
@@ -22,6 +25,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from labkit.lesson import answer_times
+from labkit.lesson.lesson_file import lab_name
 from labkit.lesson.outbox import CHECK as CHECK
 from labkit.lesson.outbox import EXCHANGE as EXCHANGE
 from labkit.lesson.outbox import Outbox
@@ -39,12 +44,15 @@ def in_class() -> bool:
 def send(kind: str, question: str, *, on_reply: Callable[[Any], object] | None = None, **facts: Any) -> None:
     """Send an answer to the class, if there is one, and return at once: no notebook waits for the class's broker.
 
-    If the teacher's page replies, a background thread calls ``on_reply`` with the decoded reply.
+    If the teacher's page replies, a background thread calls ``on_reply`` with the decoded reply. With or without
+    a class, the time of a result is recorded for ``labkit report``.
     """
+    if kind in (CHECK, "outcome"):
+        answer_times.record(lab_name(), question)
     if address := os.environ.get(CLASS):
-        lesson = Path(os.environ.get("JPY_SESSION_NAME", "")).stem  # the notebook of this kernel
+        file = Path(os.environ.get("JPY_SESSION_NAME", "")).stem
         who = {} if kind == CHECK else {"who": _sender()}
-        message = {**who, "lesson": lesson, "question": question, **facts}
+        message = {**who, "lab": lab_name(), "lesson": file, "question": question, **facts}
         on_body = (lambda body: on_reply(json.loads(body))) if on_reply else None
         _outbox(address).put(kind, json.dumps(message, default=str), on_body)
 

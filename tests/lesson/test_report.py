@@ -3,14 +3,18 @@
 import asyncio
 import os
 import re
+import shutil
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from datetime import datetime
 
 import nbformat
 import psutil
 import pytest
+from axe_playwright_python.sync_playwright import Axe
 from jupyter_core.utils import ensure_event_loop
+from support import kernels
 from support.command_line import labkit_here
 from support.terminal import Program, labkit
 from support.waiting import until
@@ -20,6 +24,7 @@ from labkit.lesson.claims import AS_DESCRIBED, CHECKS_KEY
 from labkit.lesson.handout import ExecutedNotebook, for_readers
 from labkit.lesson.handout.executed_notebook import run_notebooks
 from labkit.lesson.handout.page import page as report_page
+from labkit.lesson.handout.saved_work import SavedWork, saved_work
 
 RUN = """from labkit import charts, lesson, live, tasks
 from labkit.lab import Lab
@@ -90,6 +95,84 @@ def test_saved_outputs_are_used_without_a_run(notebook, tmp_path, monkeypatch):
     monkeypatch.setenv("LABKIT_BROKER", "nothing of the kind")
     assert labkit_here("report", str(path), "--to", str(tmp_path)) == 0
     assert "what I found" in (tmp_path / "mine.html").read_text()
+
+
+EXERCISES = """from labkit import lesson
+from labkit.exercises import Exercise
+first, second, third = (Exercise(title, lambda n: n == 1, hints=[], solution="n = 1") for title in ("A1", "B2", "C3"))
+guess = lesson.predict("D4", options=["Ada", "Ben"])"""
+
+
+def test_a_report_names_the_solved_exercises_and_the_answers_that_were_not_saved(
+    notebook, tmp_path, monkeypatch, capsys
+):
+    def report(file):
+        """Return the titles in each line of the report, after checking that the page has the same lines."""
+        assert labkit_here("report", str(file), "--to", str(tmp_path / "report")) == 0
+        lines = [
+            line.strip() for line in capsys.readouterr().out.splitlines() if "“" in line or "Last" in line
+        ]
+        text = (tmp_path / "report" / f"{file.stem}.html").read_text("utf-8")
+        assert all(line in text for line in lines)
+        assert f"{datetime.fromtimestamp(file.stat().st_mtime):%Y at %H:%M}" in lines[0]
+        return [re.findall(r"“(\w+)”", line) for line in lines[1:]]
+
+    monkeypatch.setenv("LABKIT_HOME", str(tmp_path))
+    cells = [
+        "lab = Lab('mine')",
+        EXERCISES,
+        "first.check(1)",
+        "second.check(2)",
+        "third.check(1)",
+        "guess.reveal('Ben')",
+    ]
+    learners = nbformat.read(notebook(*cells), as_version=4)
+    _, _, define, first, second, third, reveal = learners.cells
+    path = tmp_path / kernels.NOTEBOOK
+    with kernels.kernel_of(kernels.client_of(learners, tmp_path)) as client:
+        # A lesson that opens no lab, and therefore needs no broker.
+        kernels.run_silently(client, "from labkit.lab import open_labs; open_labs.is_open = lambda lab: True")
+        for cell in (define, first, second):
+            kernels.run(client, cell)
+        nbformat.write(learners, path)
+        assert report(path) == [["A1"], ["B2"]]
+        for cell in (third, reveal):
+            kernels.run(client, cell)
+    assert report(path) == [["A1"], ["B2"], ["C3", "D4"]]
+    duplicate = shutil.copy2(path, tmp_path / "duplicate.ipynb")
+    assert report(duplicate) == [["A1"], ["B2"]]
+    renamed = path.rename(tmp_path / "renamed.ipynb")
+    assert report(renamed) == [["A1"], ["B2"], ["C3", "D4"]]
+    nbformat.write(learners, renamed)
+    assert report(renamed) == [["A1", "C3"], ["B2"]]
+
+
+def test_running_a_notebook_for_its_report_is_not_a_newer_answer(notebook, tmp_path, monkeypatch):
+    monkeypatch.setenv("LABKIT_HOME", str(tmp_path))
+    path = notebook(EXERCISES, "first.check(1)")
+    with ThreadPoolExecutor() as pool:  # Playwright may be running an event loop in this thread
+        (executed,) = pool.submit(lambda: list(run_notebooks([path]))).result()
+    work = saved_work(executed, path.stat().st_mtime)
+    assert (work.solved, work.missing) == (["A1"], [])
+
+
+def test_a_page_with_code_a_traceback_and_a_warning_meets_wcag_aa(tmp_path, page):
+    code = (
+        f"@cache\ndef half(n):  # {'a long comment ' * 12}\n    return n / 2.0 if n in (1, 'two') else None ?"
+    )
+    colors = [*range(31, 38), "38;5;250", "30;43"]
+    traceback = [f"\x1b[{color}mcolored text\x1b[0m" for color in colors]
+    error = nbformat.v4.new_output("error", ename="TypeError", evalue="", traceback=traceback)
+    cells = [
+        nbformat.v4.new_markdown_cell(f"# Title\n```python\n{code}\n```"),
+        nbformat.v4.new_code_cell(code, outputs=[error]),
+        nbformat.v4.new_code_cell(code, metadata={"jupyter": {"source_hidden": True}}),
+    ]
+    executed = ExecutedNotebook(nbformat.v4.new_notebook(cells=cells), tmp_path)
+    page.set_content(report_page(executed, work=SavedWork(datetime.now(), ["A1"], ["B2"], ["C3"])))
+    rules = {"resultTypes": ["violations"], "runOnly": ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa"]}
+    violations = Axe().run(page, options=rules).response["violations"]
+    assert [(rule["id"], node["html"]) for rule in violations for node in rule["nodes"]] == []
 
 
 def test_self_checks_are_counted_but_not_shown_whichever_release_saved_them(tmp_path):

@@ -16,6 +16,7 @@ from nbconvert.filters import markdown2html
 from nbformat import NotebookNode
 
 from labkit.lesson.handout.executed_notebook import ExecutedNotebook, checks_in
+from labkit.lesson.handout.saved_work import SavedWork
 from labkit.live.display import VIEW
 
 HERE = Path(__file__).parent
@@ -31,7 +32,13 @@ FRAME = "<IPython.lib.display.IFrame"
 LINK = re.compile(r'<a\b[^>]*?\bhref="([^"]*)"[^>]*>(.*?)</a>', re.DOTALL)
 
 
-def page(executed: ExecutedNotebook, pages: Collection[str] = (), author: str = "") -> str:
+def page(
+    executed: ExecutedNotebook,
+    pages: Collection[str] = (),
+    author: str = "",
+    *,
+    work: SavedWork | None = None,
+) -> str:
     """Return the notebook as a self-contained HTML page.
 
     Args:
@@ -39,8 +46,9 @@ def page(executed: ExecutedNotebook, pages: Collection[str] = (), author: str = 
         pages: The names of the notebooks that have pages in the same folder. Links to other notebooks become plain
             text.
         author: The name to show at the top of the page.
+        work: What to say below the name if the notebook is a learner's own.
     """
-    byline = _byline(executed, author)
+    byline = _byline(executed, author, with_date=work is None)
     exporter = HTMLExporter(
         template_file=str(HERE / "page.html.j2"),
         embed_images=True,
@@ -50,7 +58,9 @@ def page(executed: ExecutedNotebook, pages: Collection[str] = (), author: str = 
     resources = {
         "metadata": {"name": executed.title, "path": str(executed.path.parent)},
         "byline": byline,
-        "good": executed.good,
+        "good": executed.good and not (work and work.missing),
+        "lines": work.lines if work else [],
+        "warning": work.warning if work else "",
     }
     written, _ = exporter.from_notebook_node(for_readers(copy.deepcopy(executed.notebook)), resources)
     return with_working_links(written, pages)
@@ -81,12 +91,13 @@ def with_working_links(markup: str, pages: Collection[str]) -> str:
     return LINK.sub(lambda link: _working_link(link, pages), markup)
 
 
-def _byline(executed: ExecutedNotebook, author: str) -> str:
+def _byline(executed: ExecutedNotebook, author: str, *, with_date: bool) -> str:
     """Return who ran the notebook, when, and with which RabbitMQ; and what went wrong."""
     saved = executed.seconds is None
     day = datetime.fromtimestamp(executed.path.stat().st_mtime) if saved else datetime.now()
     versions = [f"RabbitMQ {version}" for version in executed.claims]
-    return " · ".join(filter(None, [author, f"{day:%B} {day.day}, {day.year}", *versions, executed.failure]))
+    date = f"{day:%B} {day.day}, {day.year}" if with_date else ""
+    return " · ".join(filter(None, [author, date, *versions, executed.failure]))
 
 
 def _working_link(link: re.Match[str], pages: Collection[str]) -> str:
