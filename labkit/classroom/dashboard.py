@@ -10,9 +10,12 @@ import threading
 from dataclasses import dataclass
 from typing import Any
 
+from labkit.base.words import plural
 from labkit.classroom import dashboard_markup as markup
+from labkit.classroom.answer_filter import AnswerFilter
 from labkit.classroom.listener import VoteListener
-from labkit.classroom.vote_count import Poll, Tally
+from labkit.classroom.vote_count import Poll, Tally, clean_text
+from labkit.lesson.votes import CHECK
 
 
 @dataclass(frozen=True)
@@ -26,11 +29,14 @@ class Invitation:
 class Dashboard:
     """The page of the class whose virtual host is at ``url``. ``close()`` ends the connection.
 
-    ``teacher`` is the sender of the teacher's own notebooks, which don't count as a learner's.
+    ``teacher`` is the sender of the teacher's own notebooks, which don't count as a learner's. The page shows only
+    text from the course and from those notebooks.
     """
 
     def __init__(self, url: str, invitation: Invitation | None = None, teacher: str = "") -> None:
         self.tally = Tally(teacher)
+        self._filter = AnswerFilter(teacher)
+        self._left_out: set[tuple[str, str]] = set()  # by sender and question
         self._invitation = invitation or Invitation()
         self._view = ""  # "join", "question" or "progress"; empty until the teacher picks one
         self._chosen: Poll | None = None  # the question picked from the menu
@@ -82,8 +88,14 @@ class Dashboard:
         if view == "join":
             return markup.invitation(self._invitation.address, self._invitation.fingerprint)
         if view == "progress":
-            return markup.progress(self.tally)
+            return markup.progress(self.tally) + self._left_out_note()
         return markup.question(self.tally, self.asked, shown=self._shown is not None)
+
+    def _left_out_note(self) -> str:
+        if not self._left_out:
+            return ""
+        answers = plural(len(self._left_out), "answer")
+        return f'<p class="note">Left out: {answers} with text that isn’t in the course.</p>'
 
     def _actions(self) -> list[str]:
         if self._shown is None:
@@ -93,6 +105,12 @@ class Dashboard:
         return ["hide"]
 
     def _receive(self, kind: str, message: dict[str, Any]) -> dict[str, Any]:
+        filtered = self._filter.apply(kind, message)
+        answer = (clean_text(message.get("who")), clean_text(message.get("question")))
         with self._lock:
-            self.tally.add(kind, message)
-            return self.tally.receipt(message)
+            if filtered.left_out:
+                self._left_out.add(answer)
+            elif kind in ("vote", CHECK):
+                self._left_out.discard(answer)
+            self.tally.add(filtered.kind, filtered.message)
+            return self.tally.receipt(filtered.message)

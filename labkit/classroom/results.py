@@ -2,6 +2,8 @@
 
 A result is credited to the account that published it, which RabbitMQ verifies. A result without a verified account,
 such as one from an outdated version of the lab, counts on the teacher's page but not in the table.
+
+A column is named after the lesson and the exercise in the course, whatever the learner's notebook calls them.
 """
 
 from __future__ import annotations
@@ -13,16 +15,18 @@ from pathlib import Path
 from typing import Any
 
 from labkit.base.paths import write_private
-from labkit.base.words import csv_text, natural, plain
+from labkit.base.words import csv_text, natural, plain, plural
+from labkit.classroom.answer_filter import AnswerFilter
 from labkit.classroom.csv_table import LEFT_ALONE, CsvTable
 from labkit.classroom.roster import Member, Roster
 from labkit.classroom.vote_count import clean_text
 from labkit.errors import SetupError, UsageError
+from labkit.lesson.votes import CHECK
 
 SOLVED = "right"
 UNSOLVED = ("", "wrong", "not attempted")  # the only cells that a later export overwrites
 EXERCISE = re.compile(r".*: ")  # "lesson: title", even if only an earlier export knows about the exercise
-MAX_TEXT = 100  # characters of a lesson or an exercise: every learner can send any message
+MAX_TEXT = 100  # characters of a lesson or an exercise in a heading
 
 
 class Results:
@@ -32,26 +36,28 @@ class Results:
         """``accounts`` are the names of the members by their users on the broker."""
         self._roster, self._accounts = roster, accounts or {}
         self._file = roster.home / "results.json"
-        try:
-            known = self._file.read_text(encoding="utf-8") if self._file.exists() else "{}"
-            self._marks: dict[str, dict[str, str]] = dict(json.loads(known))
-        except (ValueError, TypeError) as error:
-            raise SetupError(
-                f"The file with the class's exercise results, {self._file}, is damaged.",
-                do="Restore it from a backup, or delete it to continue without the earlier results.",
-            ) from error
+        self._marks: dict[str, dict[str, str]] = _load(self._file)
+        self._left_out_file = roster.home / "results-left-out.json"
+        self._left_out: dict[str, int] = _load(self._left_out_file)  # by member
 
-    def add(self, _: str, message: Mapping[str, Any]) -> None:
+    def add(self, kind: str, message: Mapping[str, Any]) -> None:
         """Keep the result in a message of the kind "check"; one without a member's name has none."""
-        lesson, title, mark = (
-            clean_text(message.get(part) or "", MAX_TEXT) for part in ("lesson", "question", "answer")
-        )
         member = self._accounts.get(str(message.get("who")))
-        if member and title:
-            marks, exercise = self._marks.setdefault(member, {}), f"{lesson.partition('_')[0]}: {title}"
-            if marks.get(exercise) != SOLVED:
-                marks[exercise] = mark
-            write_private(self._file, json.dumps(self._marks))
+        if not member or kind != CHECK:
+            return
+        filtered = AnswerFilter().apply(kind, message)
+        if filtered.left_out:
+            # If writing fails, the listener passes the same message again.
+            counts = self._left_out | {member: self._left_out.get(member, 0) + 1}
+            write_private(self._left_out_file, json.dumps(counts))
+            self._left_out = counts
+            return
+        lesson = clean_text(filtered.message["lesson"], MAX_TEXT).partition("_")[0]
+        exercise = f"{lesson}: {clean_text(filtered.message['question'], MAX_TEXT)}"
+        marks = self._marks.setdefault(member, {})
+        if marks.get(exercise) != SOLVED:
+            marks[exercise] = filtered.message["answer"]
+        write_private(self._file, json.dumps(self._marks))
 
     def export(self, file: Path) -> list[str]:
         """Write a row for each learner to a CSV file, or add the latest results to the table that's already in it.
@@ -59,7 +65,8 @@ class Results:
         The teacher's own columns, rows and marks stay as they are, and a solved exercise stays solved.
 
         Returns:
-            A line for each cell that was overwritten, or that was kept although the lab has a different result.
+            A line for each cell that was overwritten, or that was kept although the lab has a different result,
+            and for each learner with results that were left out.
 
         Raises:
             UsageError: If there is no class, or the file can't be written or holds something other than its table.
@@ -83,8 +90,22 @@ class Results:
                 _fill_in_code(table, row, member)
                 changes = _update(table, row, self._marks.get(member.name, {}))
                 notes += [f"{member.name}, {change}" for change in changes]
+            if count := self._left_out.get(member.name):
+                results = plural(count, "result")
+                notes.append(f"{member.name}: left out {results} for exercises that aren't in the course")
         table.save()
         return notes
+
+
+def _load(file: Path) -> dict[str, Any]:
+    """Return what a file has for each member, or nothing if it doesn't exist. Raises SetupError if it's damaged."""
+    try:
+        return dict(json.loads(file.read_text(encoding="utf-8"))) if file.exists() else {}
+    except (ValueError, TypeError) as error:
+        raise SetupError(
+            f"The file with the class's exercise results, {file}, is damaged.",
+            do="Restore it from a backup, or delete it to continue without the earlier results.",
+        ) from error
 
 
 def _fill_in_code(table: CsvTable, row: list[str], member: Member) -> None:

@@ -57,7 +57,7 @@ class Tally:
 
     def __init__(self, teacher: str = "") -> None:
         self._teacher = teacher
-        self.lessons: dict[str, str] = {}  # by learner: the notebook that they used last
+        self.lessons: dict[str, str] = {}  # by learner: the lesson that they were in last
         self.questions: dict[tuple[str, str], Poll] = {}  # by lesson and text, the newest last
         # By lesson and title: the last result of each learner.
         self.exercises: dict[tuple[str, str], dict[str, str]] = {}

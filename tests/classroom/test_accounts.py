@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pika
 import pytest
 from nbclient import NotebookClient
+from support.class_course import use_course
 from support.kernels import core, kernel_of, run
 from support.servers import free_port
 from support.waiting import until
@@ -110,6 +111,7 @@ def test_a_learner_can_only_send_votes_in_the_virtual_host_of_the_class(enter, w
 def test_results_of_exercises_are_exported_by_name_and_predictions_have_none(
     broker, members, enter, monkeypatch, tmp_path
 ):
+    use_course(monkeypatch, tmp_path / "course", {"02_lost_messages": ["=risky"]})
     received, results = [], Results(members, {member.name: member.name for member in members})
 
     def receive(kind, message):

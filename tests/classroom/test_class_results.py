@@ -10,6 +10,7 @@ import sys
 
 import pika
 import pytest
+from support.class_course import use_course
 from support.servers import free_port
 from support.waiting import until
 
@@ -26,6 +27,12 @@ pytestmark = pytest.mark.own_broker  # it needs an administrator
 
 ADA, BEN = "learner-01", "learner-02"
 RESULT = {"lesson": "03_acks", "question": "keep", "answer": "right"}
+PREDICTIONS = {
+    "Who gets more?": ["Ben"],
+    "Who waits?": ["Cleo", "<Dan>"],
+    "first": ["Ben"],
+    "second": ["Ben"],
+}
 
 
 class Classroom:
@@ -96,6 +103,7 @@ def classroom(broker, members, monkeypatch, tmp_path):
     """A class without results, in which this process is Ada's notebook."""
     (members.home / "results.json").unlink(missing_ok=True)
     monkeypatch.setattr(listener, "RECONNECT_DELAY", 0.05)
+    use_course(monkeypatch, tmp_path / "course", {"03_acks": ["keep", "settle"]}, PREDICTIONS)
     with management.of(broker) as api:
         room = Classroom(members, broker, api)
         monkeypatch.setenv(votes.CLASS, room.url(ADA))
@@ -120,7 +128,8 @@ def test_answers_sent_while_the_broker_is_down_arrive_after_its_restart(broker, 
             broker.start(on_progress=lambda _: None)
         until(lambda: len(classroom.received) == 2, "both results")
         until(
-            lambda: dashboard.tally.exercises == {("", "keep"): {ADA: "right"}}, "the result on the dashboard"
+            lambda: dashboard.tally.exercises == {("03_acks", "keep"): {ADA: "right"}},
+            "the result on the dashboard",
         )
         until(lambda: dashboard.asked and dashboard.asked.counts == {"Ben": 1}, "the vote on the dashboard")
     assert [message["answer"] for message in classroom.received] == ["wrong", "right"]
@@ -263,7 +272,7 @@ def test_malformed_messages_do_not_hold_up_later_results(classroom):
         classroom.publish(ADA, RESULT | {"question": "\ud800\0"}, from_ada)
         classroom.publish(ADA, RESULT, from_ada)
         classroom.wait_for("keep")
-    assert classroom.solved() == {ADA: 2, BEN: 0}
+    assert classroom.solved() == {ADA: 1, BEN: 0}
 
 
 def test_a_learner_is_asked_to_wait_and_is_told_when_a_new_answer_no_longer_counts(classroom, monkeypatch):
@@ -283,7 +292,7 @@ def test_a_learner_is_asked_to_wait_and_is_told_when_a_new_answer_no_longer_coun
         assert "Shift+Enter" not in note()
         assert "closed" not in note()
 
-        dashboard.tally.add("outcome", {"who": "another", "question": "Who waits?", "answer": "Cleo"})
+        dashboard._receive("outcome", {"who": "another", "question": "Who waits?", "answer": "Cleo"})
         dashboard.act("show")
         dashboard.act("reveal")
         answer("Cleo")

@@ -2,9 +2,11 @@
 
 import csv
 import io
+import json
 import random
 
 import pytest
+from support.class_course import use_course
 from support.command_line import labkit_here
 
 from labkit.classroom.results import Results
@@ -44,6 +46,9 @@ class Course:
 def course(tmp_path, monkeypatch):
     monkeypatch.setattr(class_command, "HOME", tmp_path)
     monkeypatch.setattr("labkit.setup.bootstrap.ensure_environment", lambda *_: None)
+    use_course(
+        monkeypatch, tmp_path / "course", {"00_start": ["work"], "01_round": ["share"], "02_lost": ["risky"]}
+    )
     return Course(tmp_path)
 
 
@@ -99,6 +104,19 @@ def test_a_file_that_is_not_this_classs_table_is_left_alone(course, content):
     course.file.write_bytes(content)
     assert course.export() == 1
     assert course.file.read_bytes() == content
+
+
+def test_the_results_and_the_table_of_release_0_8_are_updated_under_the_same_headings(course):
+    share = "01: Share the tasks evenly"
+    renamed = "mine: Share the tasks evenly"
+    marks = {ADA: {share: "wrong", "on: On call": "wrong"}, BEN: {renamed: "right"}}
+    (course.roster.home / "results.json").write_text(json.dumps(marks))
+    header = ["learner", "solved", share, renamed, "on: On call"]
+    course.save([header, [ADA, "0", "wrong", "", "wrong"], [BEN, "1", "", "right", ""]])
+    course.check(ADA, "Ada's copy", "Share the tasks evenly", "right")
+    course.check(ADA, "on_call", "On call", "right")
+    assert course.export() == 0
+    assert course.rows() == [header, [ADA, "2", "right", "", "right"], [BEN, "1", "", "right", ""]]
 
 
 def test_there_is_nothing_to_export_before_the_first_class(course):
