@@ -223,36 +223,37 @@ def test_an_older_laptop_is_placed_by_its_file_name_as_far_as_that_goes(file, le
     assert filtered.message.get("lesson") == lesson_name
 
 
-JSON_VALUES = st.one_of(
-    st.none(), st.integers(), st.text(max_size=5), st.lists(st.just(OWN_TEXT), max_size=2)
+FIELDS = ["lesson", "lab", "question", "answer", "options", "cells", "states", "unit"]
+JSON_VALUES = st.none() | st.integers() | st.text(max_size=5) | st.lists(st.just(OWN_TEXT), max_size=2)
+
+
+def shown_after(message):
+    page = new_page()
+    for kind in votes.KINDS:
+        page._receive(kind, message | {"who": "a"})
+    return everything_shown(page)
+
+
+@pytest.mark.parametrize(
+    "message", [LOST, COUNT, TABLE, SHARE], ids=["options", "number", "table", "exercise"]
 )
-
-
-@st.composite
-def edited_messages(draw):
-    """Return a genuine message in which a learner has replaced some fields, or added text to them."""
-    message = draw(st.sampled_from([LOST, COUNT, TABLE, SHARE])) | {"who": draw(st.sampled_from("ab"))}
-    fields = ["lesson", "lab", "question", "answer", "options", "cells", "states", "unit"]
-    for field in draw(st.sets(st.sampled_from(fields), max_size=2)):
+def test_no_text_that_a_learner_puts_into_a_field_reaches_the_projector(message):
+    assert message["question"] in shown_after(message)
+    for field in FIELDS:
         before = message.get(field, "")
-        edits = [
-            OWN_TEXT,
+        for edit in (
+            [OWN_TEXT],
             f"{before} {OWN_TEXT}",
             f"{OWN_TEXT}{before}",
             f"{before}; {OWN_TEXT}: kept",
-            [OWN_TEXT],
-        ]
-        message[field] = draw(st.sampled_from(edits) | JSON_VALUES)
-    return draw(st.sampled_from(votes.KINDS)), message
+        ):
+            assert "Zo" not in shown_after(message | {field: edit})
 
 
-@settings(max_examples=80, derandomize=True, deadline=None)
-@given(st.lists(edited_messages(), min_size=3, max_size=8))
-def test_no_text_that_a_learner_chose_reaches_the_projector(messages):
-    page = new_page()
-    for kind, message in messages:
-        page._receive(kind, message)
-    assert "Zo" not in everything_shown(page)
+@settings(max_examples=40, derandomize=True, deadline=None)
+@given(st.sampled_from([LOST, COUNT, TABLE, SHARE]), st.dictionaries(st.sampled_from(FIELDS), JSON_VALUES))
+def test_values_of_any_type_neither_break_the_projector_nor_reach_it(message, edits):
+    assert OWN_TEXT not in shown_after(message | edits)
 
 
 def test_answers_that_are_left_out_are_counted_once_until_they_are_corrected():

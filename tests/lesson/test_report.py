@@ -164,7 +164,9 @@ def test_a_page_with_code_a_traceback_and_a_warning_meets_wcag_aa(tmp_path, page
     traceback = [f"\x1b[{color}mcolored text\x1b[0m" for color in colors]
     error = nbformat.v4.new_output("error", ename="TypeError", evalue="", traceback=traceback)
     cells = [
-        nbformat.v4.new_markdown_cell(f"# Title\n```python\n{code}\n```"),
+        nbformat.v4.new_markdown_cell(
+            f"# Title\nWords that are new to you are in the [glossary](#Title).\n```python\n{code}\n```"
+        ),
         nbformat.v4.new_code_cell(code, outputs=[error]),
         nbformat.v4.new_code_cell(code, metadata={"jupyter": {"source_hidden": True}}),
     ]
