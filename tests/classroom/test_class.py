@@ -44,10 +44,13 @@ BROKEN = "learner-02"  # whose server cannot start
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(600)]
 STARTED = 300  # seconds until everybody's JupyterLab is ready, on a busy machine
+# A part of lesson 01, in a notebook with another name.
 ASKS = [
-    "from labkit import lesson\nasked = lesson.predict('Who gets more?', options=['Ada', 'Ben'])",
+    "from labkit import Lab, lesson\nlab = Lab('01')",
+    "question = 'Which setup is clearly faster than a single thread?'\n"
+    "asked = lesson.predict(question, options=['two threads', 'two processes', 'both', 'neither'])",
     "import time\nwhile asked.answer is None:\n    time.sleep(0.1)",
-    "asked.reveal('Ben')",
+    "asked.reveal('both')",
 ]
 
 
@@ -214,16 +217,16 @@ def test_the_teacher_sees_what_the_class_predicts_while_a_cell_runs(browser, sch
     learner.goto(f"{school.address}/user/learner-01/lab/tree/asks.ipynb?reset", timeout=READY)
     learner.get_by_text("| Idle").first.wait_for(timeout=READY)
     learner.locator(".labkit-slide-bar").wait_for(state="attached", timeout=READY)  # the lab's extension
-    teacher.get_by_text("asks: 1 learner").wait_for(timeout=READY)  # before any cell has run
+    teacher.get_by_text("Lesson 01: 1 learner").wait_for(timeout=READY)  # before any cell has run
     teacher.get_by_role("button", name="Question").click()
     run_all(learner)
     teacher.get_by_text("0 of 1 answered").wait_for(timeout=READY)
-    learner.get_by_label("Ben").check()
+    learner.get_by_label("both").check()
     teacher.get_by_text("1 of 1 answered").wait_for(timeout=READY)
     teacher.reload()
     teacher.get_by_role("button", name="Show the answers").click(timeout=READY)
     teacher.get_by_role("button", name="Show what happened").click(timeout=READY)
-    teacher.get_by_text("What happened: Ben").wait_for(timeout=READY)
+    teacher.get_by_text("What happened: both").wait_for(timeout=READY)
     for page in (teacher, learner):
         page.close()
 
