@@ -1,6 +1,7 @@
 // What the lab adds to JupyterLab and Notebook 7. In a Jupyter that the lab didn't start, it only affects lessons.
 import { addHeadingLinks } from "./heading_links.js";
 import { addKernelSetup, addLessonTerminals, startedByLab } from "./lessons.js";
+import { addNarrowScreens } from "./narrow_screens.js";
 import { addNewLines } from "./new_lines.js";
 import { addPresenting } from "./presenting.js";
 import { addSavedWidgets } from "./saved_widgets.js";
@@ -33,6 +34,7 @@ export default {
       addTour(app);
       addHeadingLinks(app);
       addNewLines(app);
+      addNarrowScreens(app);
       if (startedByLab) {
         addPresenting(app);
         closeFirstLauncher(app.shell);
