@@ -10,13 +10,18 @@ from typing import Any
 
 from labkit.base.notebook import heard_at_once, in_notebook, show_widget
 from labkit.base.notebook_server import missing_widgets
+from labkit.base.package_files import read_text
 
 _STYLE = (
     "<style>.labkit-choice {width:auto !important; margin:.2em 0 .2em 1em}"
     ".labkit-choice .widget-radio-box {width:auto}"
     ".labkit-choice label {font-size:1.15em; height:auto; line-height:1.5; padding:.1em .3em; white-space:normal}"
+    # A button follows its text in the markup, so it would float beside the last line of an option that wraps.
+    ".labkit-choice .widget-radio-box label {display:flex; flex-direction:row-reverse; justify-content:flex-end}"
     ".labkit-choice label:has(:checked) {font-weight:700}"  # so that it stands out when the buttons are disabled
-    ".labkit-choice input {transform:scale(1.25); margin:0 .6em 0 .2em}</style>"
+    ".labkit-choice input {flex:none; transform:scale(1.25); margin:0 .6em 0 .2em}"
+    # A field's description is its name for screen readers. Everyone else sees the question and the table's headings.
+    ".labkit-question label.widget-label[for] {position:absolute; clip-path:inset(50%); pointer-events:none}</style>"
 )
 
 
@@ -37,26 +42,44 @@ def ask(
         return
     import ipywidgets
 
-    inside = [ipywidgets.HTML(title), *widgets()]
-    if not missing_widgets():
-        inside.append(_answer_keys()())
-    box = ipywidgets.VBox(inside, layout={"overflow": "visible"})
+    box = question_box([ipywidgets.HTML(_STYLE + title), *widgets()])
     show_widget(box, plain, title + static, uses_anywidget=False, metadata=metadata)
 
 
+def question_box(widgets: Sequence[Any]) -> Any:
+    """Return a box in which these widgets work with a keyboard and a screen reader. The first one names the group."""
+    import ipywidgets
+
+    children = list(widgets)
+    if not missing_widgets():
+        children.append(_answer_controls()())
+    box = ipywidgets.VBox(children, layout={"overflow": "visible"})
+    box.add_class("labkit-question")
+    return box
+
+
+def feedback_area(markup: str = "") -> Any:
+    """Return an HTML widget for a question's box. Screen readers announce each change of its ``value``."""
+    import ipywidgets
+
+    area = ipywidgets.HTML(markup)
+    area.add_class("labkit-feedback")
+    return area
+
+
 @functools.cache
-def _answer_keys() -> Any:
-    """Return the class of an invisible widget that lets learners use the keyboard in the fields beside it."""
+def _answer_controls() -> Any:
+    """Return the class of an invisible widget that adds keys and ARIA roles to the widgets beside it."""
     import anywidget
 
-    class AnswerKeys(anywidget.AnyWidget):
-        _esm = Path(__file__).with_name("answer_keys.js").read_text(encoding="utf-8")
+    class AnswerControls(anywidget.AnyWidget):
+        _esm = read_text(Path(__file__).with_name("answer_controls.js"))
 
-    return AnswerKeys
+    return AnswerControls
 
 
-def radio_buttons(options: Sequence[str], chosen: Callable[[str], object], selected: str | None) -> list[Any]:
-    """Return widgets that offer the options and call ``chosen`` with the selected one; the last one has the buttons.
+def radio_buttons(options: Sequence[str], chosen: Callable[[str], object], selected: str | None) -> Any:
+    """Return a widget that offers the options and calls ``chosen`` with the selected one.
 
     ``selected`` was chosen before, if it is one of the options.
     """
@@ -67,7 +90,7 @@ def radio_buttons(options: Sequence[str], chosen: Callable[[str], object], selec
     buttons.add_class("labkit-choice")
     heard_at_once(buttons)
     buttons.observe(lambda change: chosen(change["new"]), "value")
-    return [ipywidgets.HTML(_STYLE, layout={"height": "0", "margin": "0"}), buttons]
+    return buttons
 
 
 def saved_answer(text: str) -> str:

@@ -8,6 +8,9 @@ from dataclasses import dataclass
 
 from labkit.results.explanation.text import with_code as with_code
 
+# The metadata of an output that the lab's JupyterLab passes to screen readers when its cell has run.
+ANNOUNCED = {"labkit_announce": True}
+
 _ACCENTS = {
     "right": "#009E73",
     "wrong": "#D55E00",

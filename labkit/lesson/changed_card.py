@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from labkit.base.notebook import show
 from labkit.base.words import listed
-from labkit.lesson.cards import Passage, bullets, card, paragraph
+from labkit.lesson.cards import ANNOUNCED, Passage, bullets, card, paragraph
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 
@@ -44,4 +44,4 @@ def show_changed(changes: Sequence[str], passages: Sequence[Passage], below: str
         note = f"You {listed(changes)}, so this result comes from your own version."
         content += f'<div style="opacity:.75; font-size:.85em">{html.escape(note)}</div>'
         lines.append(note)
-    show("\n".join(lines), card("neutral", title, content) + below)
+    show("\n".join(lines), card("neutral", title, content) + below, ANNOUNCED)

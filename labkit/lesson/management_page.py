@@ -16,7 +16,7 @@ from labkit.base.notebook import in_notebook, show_note
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
-from labkit.lesson.asking import ask, saved_answer
+from labkit.lesson.asking import ask, feedback_area, saved_answer
 from labkit.lesson.cards import card, html_lines
 
 _PAGES = {  # by name: what its tab says, and its path
@@ -168,9 +168,11 @@ class PageQuestion:
     def _widgets(self, login: str = "") -> list[Any]:
         import ipywidgets
 
-        entry = ipywidgets.Text(placeholder="Your answer", layout={"width": "22em"})
+        entry = ipywidgets.Text(
+            description="Your answer", placeholder="Your answer", layout={"width": "22em"}
+        )
         button = ipywidgets.Button(description="Check")
-        result = ipywidgets.HTML(_solved.get(self.question, ""))
+        result = feedback_area(_solved.get(self.question, ""))
 
         def check(_: object) -> None:
             if entry.value.strip():

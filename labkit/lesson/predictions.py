@@ -11,8 +11,8 @@ from labkit.base import checks
 from labkit.base.notebook import show
 from labkit.errors import UsageError
 from labkit.lesson import changes, votes
-from labkit.lesson.asking import as_html, as_text, ask, radio_buttons
-from labkit.lesson.cards import Passage, card, folded, html_lines, paragraph
+from labkit.lesson.asking import as_html, as_text, ask, feedback_area, radio_buttons
+from labkit.lesson.cards import ANNOUNCED, Passage, card, folded, html_lines, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.prediction_note import PredictionNote
 from labkit.lesson.reworded_options import option_for
@@ -106,7 +106,7 @@ class Prediction:
             "explanation": [passage.text for passage in passages],
         }
         markup = card(style, html.escape(self.question), inside)
-        show("\n".join(filter(None, [self.question, *lines])), markup, {OUTCOME_KEY: facts})
+        show("\n".join(filter(None, [self.question, *lines])), markup, {OUTCOME_KEY: facts, **ANNOUNCED})
 
     def _choices(self) -> list[str]:
         """Return everything that an outcome can be made of. There is nothing to choose from for a number."""
@@ -196,12 +196,10 @@ class Prediction:
         return as_html(self.options) if self.options else ""
 
     def _all_widgets(self) -> list[Any]:
-        import ipywidgets
-
         if type(earlier := _open.get(self.question)) is type(self):
             self.answer = earlier.answer
         _open[self.question] = self
-        self._note = PredictionNote(ipywidgets.HTML())
+        self._note = PredictionNote(feedback_area())
         widgets = self._widgets()
         self._answered()
         return [*widgets, self._note.widget]
@@ -213,9 +211,9 @@ class Prediction:
             self.answer = answer
             self._answered()
 
-        widgets = radio_buttons(self.options, chosen, self.answer)
-        self._entries = widgets[-1:]
-        return widgets
+        buttons = radio_buttons(self.options, chosen, self.answer)
+        self._entries = [buttons]
+        return [buttons]
 
     def _answered(self, problem: str = "") -> None:
         self._note.show_answer(self._answer_text(), problem)
@@ -268,7 +266,8 @@ class _Number(Prediction):
         import ipywidgets
 
         known = "" if self.answer is None else str(self.answer)
-        entry = ipywidgets.Text(known, placeholder="a number")
+        name = f"Your prediction ({self.unit})" if self.unit else "Your prediction"
+        entry = ipywidgets.Text(known, description=name, placeholder="a number")
         entry.layout.width = "10em"
 
         def typed(change: dict) -> None:
@@ -346,7 +345,8 @@ class _Grid(Prediction):
         def cell(row: str, column: str) -> ipywidgets.Dropdown:
             options, known = ["?", *self.states], (self.answer or {}).get((row, column))
             value = known if known in options else "?"
-            menu = ipywidgets.Dropdown(options=options, value=value, layout={"width": "11em"})
+            menu = ipywidgets.Dropdown(options=options, value=value, description=f"{row}, {column}")
+            menu.layout.width = "11em"
 
             def chosen(change: dict) -> None:
                 answers = dict(self.answer or {})

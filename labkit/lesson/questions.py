@@ -9,7 +9,7 @@ from typing import Any
 
 from labkit.base.notebook import in_notebook
 from labkit.errors import UsageError
-from labkit.lesson.asking import as_html, as_text, ask, radio_buttons, saved_answer
+from labkit.lesson.asking import as_html, as_text, ask, feedback_area, radio_buttons, saved_answer
 from labkit.lesson.cards import card, folded, html_lines
 
 _answers: dict[str, str] = {}  # by question: a cell that is run again shows what was chosen last
@@ -74,9 +74,7 @@ class Question:
         ask(title, as_text(self.text, self.options), self._widgets, static)
 
     def _widgets(self) -> list[Any]:
-        import ipywidgets
-
-        result = ipywidgets.HTML()
+        result = feedback_area()
 
         def chosen(answer: str) -> None:
             _answers[self.text] = answer
@@ -85,9 +83,9 @@ class Question:
             result.value = card("right" if right else "wrong", "", html_lines(message)) + saved
 
         buttons = radio_buttons(self.options, chosen, _answers.get(self.text))
-        if buttons[-1].value is not None:
-            chosen(buttons[-1].value)
-        return [*buttons, result]
+        if buttons.value is not None:
+            chosen(buttons.value)
+        return [buttons, result]
 
 
 class Questions:

@@ -11,6 +11,7 @@ from labkit.base.notebook_server import missing_widgets
 from labkit.brokers.local_broker import LocalBroker
 from labkit.errors import BrokerDownError, LabError, ManagementError
 from labkit.lab import Lab, open_labs
+from labkit.lesson.asking import feedback_area, question_box
 from labkit.lesson.cards import card, html_lines
 
 LABEL = "Restart RabbitMQ"
@@ -31,11 +32,11 @@ class RestartButton:
         import ipywidgets
 
         self._lab = lab
-        self._status = ipywidgets.HTML()
+        self._status = feedback_area()
         layout = {"width": "max-content", "height": "auto", "padding": ".3em 1em"}
         self._button = ipywidgets.Button(description=LABEL, button_style="primary", layout=layout)
         self._button.on_click(lambda _: self._restart())
-        self.widget = ipywidgets.VBox([self._status, self._button])
+        self.widget = question_box([self._status, self._button])
         self._show("down", DOWN)
 
     def _show(self, state: str, text: str) -> None:

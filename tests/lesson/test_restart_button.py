@@ -31,7 +31,7 @@ def test_only_a_failure_with_the_labs_own_broker_down_gets_it(monkeypatch, error
 
 def test_an_old_button_leaves_a_running_broker_and_its_experiment_alone():
     lab = lab_with(running=True)
-    _, button = restart_button.RestartButton(lab).widget.children
+    _, button, *_ = restart_button.RestartButton(lab).widget.children
     button.click()
     assert button.disabled
     assert lab.method_calls == []
@@ -40,7 +40,7 @@ def test_an_old_button_leaves_a_running_broker_and_its_experiment_alone():
 def test_a_failed_restart_says_why_and_can_be_tried_again():
     lab = lab_with()
     lab.restart_broker.side_effect = BrokerStartError("<disk full>")
-    status, button = restart_button.RestartButton(lab).widget.children
+    status, button, *_ = restart_button.RestartButton(lab).widget.children
     button.click()
     assert "&lt;disk full&gt;" in status.value
     assert not button.disabled
@@ -67,7 +67,7 @@ def test_a_restart_from_elsewhere_is_named_and_not_repeated(monkeypatch, tmp_pat
     with PrivateBroker(root=tmp_path)._state.locked(timeout=0):
         assert restart_button._lab_to_restart(error) is None
         assert ("another notebook" in edit(error, ["what", "advice"])[-1]) == is_blamed
-        _, old_button = restart_button.RestartButton(lab).widget.children
+        _, old_button, *_ = restart_button.RestartButton(lab).widget.children
         old_button.click()
         assert not lab.restart_broker.called
     assert (restart_button._lab_to_restart(error) is None) == running

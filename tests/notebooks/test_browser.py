@@ -14,6 +14,7 @@ import zmq
 from conftest import opened_page
 from jupyter_client import BlockingKernelClient
 from playwright.sync_api import expect
+from support.accessibility import violations
 from support.browsing import (
     EXPOSED,
     READY,
@@ -408,6 +409,86 @@ def test_letters_choose_from_a_menu_and_shift_enter_goes_on_from_a_text_field(pa
         page.keyboard.press("Shift+Enter")
         page.locator(".jp-InputPrompt", has_text="[2]").wait_for(timeout=READY)
         assert page.get_by_placeholder("a number").input_value() == "4"
+
+
+BY_KEYBOARD = [
+    """from labkit import lesson
+from labkit.exercises import lesson_02
+guess = lesson.predict("Who?", options=["Ada", "Ben", "Cleo"])""",
+    'guess.reveal("Ben")',
+    """lesson.Question("First?", ["yes", "no"], "yes", "It is.").ask()
+lesson.Question("Second?", ["yes", "no"], "no", "It isn't.").ask()""",
+    "lesson_02.risky.check([1])",
+    FIELDS,
+    """from unittest.mock import Mock
+from labkit.lesson.restart_button import RestartButton
+RestartButton(Mock()).widget""",
+]
+
+
+@pytest.mark.timeout(300)
+def test_questions_work_with_only_a_keyboard_and_a_screen_reader(page, jupyterlab):
+    def press(*keys):
+        for key in keys:
+            page.keyboard.press(key)
+
+    def announces(text):
+        expect(page.get_by_role("status").filter(has_text=text)).to_have_count(1, timeout=READY)
+
+    with stored(nbformat.v4.new_notebook(cells=list(map(nbformat.v4.new_code_cell, BY_KEYBOARD)))) as path:
+        open_notebook(page, jupyterlab, path)
+        cells = page.locator(".jp-Notebook .jp-Cell")
+        cells.first.focus()
+        press("Shift+Enter")
+        announces("You haven't made a prediction yet.")
+        press("Shift+Tab", "ArrowUp", "ArrowUp", "ArrowDown", "m")
+        announces("Your prediction: Ben.")
+        expect(page.get_by_role("radiogroup", name="Predict: Who?").get_by_label("Ben")).to_be_focused()
+        press("Escape")
+        expect(cells.first).to_be_focused()
+        press("Shift+Enter")
+        announces("Just as you predicted")
+
+        press("Shift+Enter")
+        page.get_by_role("radiogroup", name="Second?").wait_for(timeout=READY)
+        press("Shift+Tab", "Space")
+        announces("Correct. It isn't.")
+        press("Shift+Tab", "Space")
+        announces("Not quite. Try another answer.")
+        press("Shift+Enter")
+        announces("Not quite – Which lines lose messages?")
+
+        press("Shift+Enter")
+        page.get_by_role("group", name="What is left?").get_by_label("transient, restart").wait_for(
+            timeout=READY
+        )
+        page.get_by_role("group", name="How many?").get_by_label("Your prediction").wait_for(timeout=READY)
+        press("Control+Enter")
+        announces("RabbitMQ isn't running.")
+        page.get_by_role("button", name="Restart RabbitMQ").press("Enter")
+        announces("RabbitMQ is back.")
+        expect(cells.last).to_be_focused()  # the button is disabled now
+        assert violations(page, within=".jp-OutputArea") == []
+
+
+@pytest.mark.timeout(300)
+def test_a_narrow_screen_shows_a_lesson_without_the_sidebar_until_the_user_opens_it(page, jupyterlab):
+    files = page.locator("#filebrowser")
+    with notebook_of("first = 1") as first, notebook_of("second = 2") as second:
+        page.set_viewport_size({"width": 1280, "height": 720})
+        open_notebook(page, jupyterlab, first)
+        expect(files).to_be_visible()
+        try:
+            page.set_viewport_size({"width": 320, "height": 720})
+            expect(files).to_be_hidden(timeout=READY)
+            page.get_by_role("tab", name="File Browser").click()
+            expect(files).to_be_visible()
+            open_notebook(page, jupyterlab, second)
+            expect(files).to_be_hidden(timeout=READY)
+            assert page.locator(".jp-Notebook").bounding_box()["width"] > 220
+        finally:
+            page.set_viewport_size({"width": 1280, "height": 720})
+            page.evaluate("jupyterapp.shell.expandLeft()")
 
 
 @pytest.mark.timeout(300)

@@ -7,8 +7,11 @@ SEVERE = ("serious", "critical")
 ALSO = ("landmark-unique",)
 
 
-def violations(page):
-    """Return a line for each element that has a serious or critical problem, in the light and in the dark theme."""
+def violations(page, within=None):
+    """Return a line for each element that has a serious or critical problem, in the light and in the dark theme.
+
+    ``within`` is a selector for the parts to check, such as the lab's own on a page of JupyterLab.
+    """
     lines = []
     # The themes differ only in their colors.
     for theme, rules in (("light", {}), ("dark", {"runOnly": ["color-contrast", "link-in-text-block"]})):
@@ -16,7 +19,8 @@ def violations(page):
         page.wait_for_function(
             "document.getAnimations().every(animation => animation.playState !== 'running')"
         )
-        for rule in Axe().run(page, options={"resultTypes": ["violations"], **rules}).response["violations"]:
+        results = Axe().run(page, context=within, options={"resultTypes": ["violations"], **rules})
+        for rule in results.response["violations"]:
             if rule["impact"] in SEVERE or rule["id"] in ALSO:
                 lines += [f"{theme}: {rule['id']}: {node['html'][:200]}" for node in rule["nodes"]]
     return lines

@@ -25,7 +25,7 @@ from labkit.exercises.shared.harness import FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.lesson import card, html_lines
-from labkit.lesson.asking import ask
+from labkit.lesson.asking import ask, feedback_area
 
 texts = Texts("lesson_07")
 before, pager = texts.questions("before", "pager")
@@ -257,7 +257,7 @@ def alarm_button(lab: Lab, publish: Callable[[], object], queue: str) -> None:
         button = ipywidgets.Button(
             description="Raise the alarm", disabled=not can_alarm(lab.broker), layout={"margin": ".3em 1em"}
         )
-        said = ipywidgets.HTML()
+        said = feedback_area()
 
         def clicked(_: object) -> None:
             button.disabled = True

@@ -26,6 +26,7 @@ from labkit.errors import LabError
 from labkit.exercises.shared.learner_errors import describe_error, raised_by
 from labkit.exercises.shared.starter_code import is_starter_code
 from labkit.lesson import card, folded, html_lines, votes
+from labkit.lesson.cards import ANNOUNCED
 
 Function = Callable[..., object]  # that a learner wrote
 COLLECTION = re.compile(r"\w+ = ([\[{])")  # a solution that is a list or a dictionary
@@ -175,7 +176,8 @@ class Exercise:
 
     def _show(self, result: Graded, style: str, word: str) -> Graded:
         text = f"{word} – {self.title}"
-        show(f"{text}\n{result.message}", card(style, html.escape(text), html_lines(result.message)))
+        markup = card(style, html.escape(text), html_lines(result.message))
+        show(f"{text}\n{result.message}", markup, ANNOUNCED)
         return result
 
     def _explain(self, answer: object, error: Exception) -> str:

@@ -1,4 +1,5 @@
 // Work through a lesson with Shift+Enter: show what each cell produces, and move on after an answer.
+import { announce, announceVerdicts } from "./announcements.js";
 import { brokerState, currentLesson } from "./lessons.js";
 import { clearOutdatedOutcome, explainedPicture, upcomingFinding } from "./outcomes.js";
 import { follow, inputOf, isOnScreen, outputOf, stopFollowing } from "./scrolling.js";
@@ -27,8 +28,10 @@ function followRun(notebook, advances) {
     return [output, inputOf(cell), next?.node];
   }
   const update = follow(notebook, parts, upcomingFinding(notebook, cell)?.node);
+  announce(""); // the same verdict has to be read out again
   return () => {
     finished = true;
+    announceVerdicts(cell);
     update();
   };
 }
