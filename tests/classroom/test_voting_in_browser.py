@@ -155,7 +155,7 @@ def assert_readable(page):
 def test_the_space_bar_leads_from_a_question_through_its_bars_to_the_outcome(page, phones, hold):
     ada, ben = phones
     ask(page, "options")
-    tap(ada, OPTIONS[0])
+    ada.get_by_role("group", name=LONG).get_by_role("button", name=OPTIONS[0]).press("Enter")
     tap(ben, OPTIONS[3])
     shows(page, ".labkit-vote .count", "2 votes")
     assert_readable(page)
@@ -164,8 +164,10 @@ def test_the_space_bar_leads_from_a_question_through_its_bars_to_the_outcome(pag
     hints(page, "show the votes")
     press(page, "Space", "next slide")
     counts(page, 1, 0, 0, 1)
+    shows(page, ".labkit-announcement", re.compile(rf"{OPTIONS[0]}\s*1"))
     assert_readable(page)
-    press(page, "PageUp", "show the votes")
+    page.get_by_role("button", name="Back").press("Enter")
+    expect(page.get_by_role("status").filter(has_text="show the votes")).to_be_visible(timeout=READY)
     press(page, "Space", "next slide")
 
     ada.reload()
@@ -176,6 +178,7 @@ def test_the_space_bar_leads_from_a_question_through_its_bars_to_the_outcome(pag
     ada.context.set_offline(False)
     counts(page, 0, 0, 1, 1)
 
+    ada.get_by_role("button", name=OPTIONS[2]).focus()
     ben.context.set_offline(True)
     tap(ben, OPTIONS[2])
     hold.touch()
@@ -183,6 +186,7 @@ def test_the_space_bar_leads_from_a_question_through_its_bars_to_the_outcome(pag
     press(page, "Space", "Running")
     press(page, "Space", re.compile("^3 / .*Running"))
     shows(ada, "#outcome", "closed")
+    expect(ada.get_by_role("heading")).to_be_focused()  # the buttons are disabled now
     ben.context.set_offline(False)
     shows(ben, "#problem", "closed")
     shows(ben, "[aria-pressed=true]", OPTIONS[3])
@@ -223,6 +227,7 @@ def test_each_cell_of_a_table_is_counted(page, phones):
     hints(page, "show the votes")
     press(page, "Space", "next slide")
     counts(page, 2, 0, 0, 1)
+    assert violations(page, within=".labkit-vote, .labkit-slide-bar") == []
     assert_readable(page)
     run_to_outcome(page)
     expect(ben.locator(".happened")).to_have_text(["kept", "lost"], timeout=READY)
@@ -232,7 +237,7 @@ def test_each_cell_of_a_table_is_counted(page, phones):
 def test_there_are_no_bars_without_votes_and_no_answer_for_a_changed_experiment(page, phones):
     ask(page, "changed")
     run_to_outcome(page)
-    page.get_by_text("What happened in your experiment").wait_for(timeout=READY)
+    page.locator(".jp-OutputArea").get_by_text("What happened in your experiment").wait_for(timeout=READY)
     shows(phones[0], "#outcome", "can't be compared")
     assert phones[0].locator(".happened").count() == 0
 

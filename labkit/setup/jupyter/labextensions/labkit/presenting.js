@@ -16,8 +16,9 @@ function keyName(event) {
   return modifier + (event.key === " " ? "Space" : event.key);
 }
 
-/** Return true if the focus is on something in an output that needs this key, such as a field for a number. */
+/** Return true if the focus is on something that needs this key, such as a field for a number. */
 function belongsToControl({ target, key }) {
+  if (key === "Enter" && target.matches("a, button, summary")) return true;
   if (!target.closest(".jp-OutputArea-output") || !target.matches(CONTROLS)) return false;
   if (target.matches(TEXT_FIELDS)) return key !== "Escape";
   if (target.matches(SLIDERS)) return key.startsWith("Arrow");
@@ -86,6 +87,7 @@ function addBar(commands) {
   const bar = document.createElement("div");
   bar.className = "labkit-slide-bar";
   const status = bar.appendChild(document.createElement("span"));
+  status.setAttribute("role", "status");
   const buttons = { Back: () => show?.back(), Next: () => show?.step(), Exit: () => commands.execute("deck:stop") };
   for (const [textContent, onclick] of Object.entries(buttons)) {
     bar.append(Object.assign(document.createElement("button"), { textContent, onclick }));
@@ -102,7 +104,9 @@ export function addPresenting(app) {
   resumeAfterReloads(app.commands);
   const status = addBar(app.commands);
   function showStatus() {
-    status.textContent = show && !show.notebook.isDisposed ? show.status : "";
+    const text = show && !show.notebook.isDisposed ? show.status : "";
+    // A screen reader would repeat a text that is written again.
+    if (status.textContent !== text) status.textContent = text;
   }
 
   async function update() {

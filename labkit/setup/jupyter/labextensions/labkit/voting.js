@@ -1,5 +1,6 @@
 // With --vote, tell the voting server what the slides show, and put its QR code or its bars next to the question.
 // The panel isn't one of the cell's outputs, so the room's key is never saved with the notebook.
+import { announce } from "./announcements.js";
 import { shownPrediction } from "./shown_prediction.js";
 
 const config = JSON.parse(document.getElementById("jupyter-config-data").textContent);
@@ -48,6 +49,8 @@ export class Voting {
   showBars() {
     sessionStorage.setItem(BARS_SHOWN + this.ballot, "true");
     this.draw();
+    this.show.select(this.prediction.cell); // the bars hide the options, which may have had the focus
+    announce(this.node.innerText);
   }
 
   /** Bring back the QR code. Return false if there are no bars to hide. */
