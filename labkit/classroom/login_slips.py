@@ -12,6 +12,7 @@ FILE = "login-slips.html"
 PAGE = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Login slips</title>
 <style>
   body {{ font-family: system-ui, sans-serif }}
@@ -20,6 +21,7 @@ PAGE = """<!doctype html>
   section p {{ margin: .4em 0 }}
   code {{ font-size: 1.6em; letter-spacing: .1em }}
   small {{ font-size: .6em }}
+  @media screen and (max-width: 600px) {{ main {{ grid-template-columns: 1fr }} }}
   @media print {{ header {{ display: none }} }}
 </style>
 <header><p><b>These codes are passwords, so don't project this page.</b>
