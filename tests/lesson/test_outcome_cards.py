@@ -29,7 +29,9 @@ def cards(monkeypatch):
     shown = []
     monkeypatch.setattr(changes, "current", changes.CellOutcome([changes.EDITED]))
     monkeypatch.setattr(
-        changed_card, "show", lambda text, markup: shown.append(SimpleNamespace(text=text, markup=markup))
+        changed_card,
+        "show",
+        lambda text, markup, metadata: shown.append(SimpleNamespace(text=text, markup=markup)),
     )
     return shown
 
