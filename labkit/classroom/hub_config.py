@@ -35,7 +35,8 @@ from labkit.classroom.roster import TEACHER, Roster
 from labkit.setup import jupyter_settings
 
 LOGIN_FORM = """
-<form action="{{authenticator_login_url}}" method="post" style="max-width:20em; margin:10vh auto; font-size:1.6em">
+<form action="{{authenticator_login_url}}" method="post"
+      style="max-width:min(20em, 90vw); margin:10vh auto; font-size:1.6em">
   <input type="hidden" name="_xsrf" value="{{xsrf}}"><input type="hidden" name="username" value="code">
   <label for="code">Your code</label>
   <input id="code" name="password" autofocus autocomplete="off" autocapitalize="off" spellcheck="false"

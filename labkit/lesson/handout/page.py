@@ -25,7 +25,9 @@ INDEX = """<!DOCTYPE html><html lang="en"><head><meta charset="utf-8">
 <style>body {{ font: 18px/1.6 system-ui, sans-serif; max-width: 44em; margin: 2em auto; padding: 0 1em }}</style>
 </head><body><h1>The work-queue lab</h1><ul>{items}</ul></body></html>"""
 NOTES = """<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><title>Speaker notes</title>
-<style>body {{ font: 18px/1.5 system-ui, sans-serif; max-width: 44em; margin: 2em auto }}
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<style>body {{ font: 18px/1.5 system-ui, sans-serif; max-width: 44em; margin: 2em auto; padding: 0 .5em }}
+body {{ overflow-wrap: anywhere }}
 .anchor-link {{ display: none }}</style></head><body>{notes}</body></html>"""
 # A frame with a page that the kernel has served.
 FRAME = "<IPython.lib.display.IFrame"
