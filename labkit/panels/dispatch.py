@@ -90,6 +90,7 @@ FAIR_DISPATCH = PanelExperiment(
             1,
             "prefetch {}",
             slider=True,
+            unit=("message", "messages"),
         ),
         count_setting("workers", range(2, 4), default=2),
         MIX,

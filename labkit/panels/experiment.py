@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit import tasks
+from labkit.base.words import plural
 from labkit.results.run import Run
 
 QUEUE = "try-it"  # no lesson uses this name, which matters on a broker with only one virtual host
@@ -17,7 +18,10 @@ Values = Mapping[str, Any]  # the chosen value of each setting, by the setting's
 
 @dataclass(frozen=True)
 class Control:
-    """One control. ``options`` maps each value to its text; ``phrase`` puts that text into a list of settings."""
+    """One control. ``options`` maps each value to its text; ``phrase`` puts that text into a list of settings.
+
+    ``unit`` is what a slider counts, in the singular and the plural.
+    """
 
     name: str
     label: str
@@ -25,6 +29,18 @@ class Control:
     default: Any
     phrase: str = "{}"
     slider: bool = False
+    unit: tuple[str, str] | None = None
+
+    def value_of(self, text: str) -> Any:
+        """Return the value of the option with this text. Raises KeyError if there is none."""
+        return {option: value for value, option in self.options.items()}[text]
+
+    def with_unit(self, value: Any) -> str:
+        """Return an option's text, with the unit if it's a plain number: "8 tasks"."""
+        text = self.options[value]
+        if self.unit is None or not text.isdigit():
+            return text
+        return plural(value, *self.unit)
 
 
 @dataclass(frozen=True)
@@ -64,7 +80,8 @@ class PanelExperiment:
 def count_setting(name: str, counts: Sequence[int], default: int) -> Control:
     """Return a slider for a number of things, such as "workers"."""
     options = {count: str(count) for count in counts}
-    return Control(name, name.capitalize(), options, default, f"{name}: {{}}", slider=True)
+    unit = (name.removesuffix("s"), name)
+    return Control(name, name.capitalize(), options, default, f"{name}: {{}}", slider=True, unit=unit)
 
 
 def emails(costs: Sequence[int]) -> list[tasks.Task]:

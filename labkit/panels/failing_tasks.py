@@ -192,6 +192,7 @@ RETRIES = PanelExperiment(
             3,
             "limit {}",
             slider=True,
+            unit=("redelivery", "redeliveries"),
         ),
         Control("dead_letter", "Dead-letter queue", {True: "on", False: "off"}, True, "dead-letter queue {}"),
         Control(

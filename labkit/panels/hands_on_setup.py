@@ -38,8 +38,7 @@ SWITCHES = (
 
 def switch_value(name: str, label: str) -> Any:
     """Return the value that a switch has in the position with this label. Raises KeyError if there is none."""
-    options = {switch.name: switch.options for switch in SWITCHES}[name]
-    return {text: value for value, text in options.items()}[label]
+    return {switch.name: switch for switch in SWITCHES}[name].value_of(label)
 
 
 @dataclass(frozen=True)

@@ -29,7 +29,7 @@ def result(
     label = "<mark>Previous settings:</mark>" if outdated else "Settings:"
     settings = f"{label} {html.escape(experiment.describe(values))}" if experiment.settings else ""
     outcome, period, causes = measured.sentence.partition(". ")
-    return f'<p role="status"><b>{with_code(outcome + period)}</b>{with_code(causes)} <small>{settings}</small></p>'
+    return f"<p><b>{with_code(outcome + period)}</b>{with_code(causes)} <small>{settings}</small></p>"
 
 
 def comparison(experiment: PanelExperiment, results: Sequence[tuple[Values, Measurement]]) -> str:

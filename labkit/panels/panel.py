@@ -10,16 +10,19 @@ from typing import Any
 
 import ipywidgets
 
+from labkit.base import package_files
 from labkit.base.notebook import heard_at_once
 from labkit.lab import Lab
 from labkit.live import display
-from labkit.panels import markup
+from labkit.panels import markup, parts
 from labkit.panels.experiment import Control, Measurement, PanelExperiment, Values
 from labkit.panels.runner import Runner
 
 STYLE = Path(__file__).with_name("panel.css")
 COMPARISON = "Compare runs"
 INVITATION = "Choose your settings and press Run."
+# Only screen readers get this, since everyone else sees the picture start to move.
+RUNNING = '<span class="lkt-spoken">Running…</span>'
 CELL_RUNNING = (
     "A cell is still running, and restarting the broker would break it. Wait for the cell to finish, then"
     " press Run."
@@ -50,36 +53,36 @@ class Panel:
 
     def _create_widgets(self) -> None:
         self.controls = {setting.name: _control(setting) for setting in self._experiment.settings}
-        self.run = ipywidgets.Button(description="▶ Run", button_style="success")
-        self.stop = ipywidgets.Button(description="■ Stop")
-        self.chart_choice = ipywidgets.ToggleButtons(
-            options=[*markup.chart_names(self._experiment), COMPARISON]
-        )
-        self.status = _html("lkt-status")
-        self.chart = _html("lkt-chart")
-        self.run.on_click(lambda _: self._start())
-        self.stop.on_click(lambda _: self._cancel())
+        self.run = parts.Button("▶", "Run", self._start)
+        self.run.add_class("lkt-run")
+        self.stop = parts.Button("■", "Stop", self._cancel)
+        charts = [*markup.chart_names(self._experiment), COMPARISON]
+        self.chart_choice = parts.Choice("Chart", charts, charts[0])
+        self.status = parts.Status()
+        self.status.add_class("lkt-status")
+        self.chart = parts.Scroller("Chart")
+        self.chart.add_class("lkt-chart")
         for control in (*self.controls.values(), self.chart_choice):
-            control.observe(lambda _: self._update(), "index")
+            control.observe(lambda _: self._update(), "value")
         heard_at_once(self.stop)
         controls = _box("lkt-controls", *self.controls.values(), _box("lkt-buttons", self.run, self.stop))
         stage = _box("lkt-stage", self.status, self._view.widget)
         side = _box("lkt-side", _html("lkt-questions", markup.questions(self._experiment)), self.chart_choice)
         bottom = _box("lkt-bottom", side, self.chart)
-        style = _html("lkt-style", f"<style>{STYLE.read_text(encoding='utf-8')}</style>")
+        style = _html("lkt-style", f"<style>{package_files.read_text(STYLE)}</style>")
         self.widget = _box("lkt", style, controls, stage, bottom)
 
     @property
     def values(self) -> Values:
         """What the controls are set to."""
         return {
-            setting.name: list(setting.options)[self.controls[setting.name].index]
+            setting.name: setting.value_of(self.controls[setting.name].value)
             for setting in self._experiment.settings
         }
 
     def _start(self) -> None:
         with self._lock:
-            if self.runner is not None:  # a double click arrives before the button is disabled
+            if self.runner is not None:
                 return
             self._shown = None
             self._charts = {}
@@ -137,21 +140,21 @@ class Panel:
         if self._shown is not None:
             values, result = self._shown
             return markup.result(self._experiment, values, result, outdated=values != self.values)
-        return f'<p role="status">{html.escape(self._notice)}</p>' if self._notice else ""
+        if self._notice:
+            return f"<p>{html.escape(self._notice)}</p>"
+        return "" if self.runner is None else RUNNING
 
 
-def _control(setting: Control) -> Any:
-    kind = ipywidgets.SelectionSlider if setting.slider else ipywidgets.ToggleButtons
-    control = kind(
-        options=list(setting.options.values()),
-        value=setting.options[setting.default],
-        description=setting.label,
-    )
-    control.add_class("lkt-setting")
-    return control
+def _control(setting: Control) -> parts.Choice | parts.Slider:
+    options = list(setting.options.values())
+    default = setting.options[setting.default]
+    if not setting.slider:
+        return parts.Choice(setting.label, options, default)
+    spoken = [setting.with_unit(value) for value in setting.options]
+    return parts.Slider(setting.label, options, default, spoken)
 
 
-def _html(css_class: str, value: str = "") -> Any:
+def _html(css_class: str, value: str) -> Any:
     widget = ipywidgets.HTML(value)
     widget.add_class(css_class)
     return widget
