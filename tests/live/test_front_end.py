@@ -4,6 +4,7 @@ import itertools
 import json
 
 import pytest
+from playwright.sync_api import expect
 from support.made_up_runs import some_history
 from support.race_runs import strategy_run, team
 from support.waiting import until
@@ -240,6 +241,28 @@ def test_a_live_view_can_be_paused_and_rewound_while_the_run_goes_on(page, run):
     assert page.get_by_role("button", name="Kill Ada").count() == 0, "there is no killing in the past"
     page.get_by_role("button", name="Go live").click()
     until(lambda: "Ada crashed" in page.inner_text(".lk-caption"), "the newest scene")
+    expect(page.locator(".lk-picture"), "it takes the focus from the hidden button").to_be_focused()
+
+
+def test_the_player_that_replaces_a_live_view_takes_over_the_focus(page, run):
+    scenes = scenes_of(run)
+    open_widget(page, scenes[1])
+    page.locator(".lk-task").first.focus()
+    replace = """(markup) => {
+      document.querySelector(".lk-live").replaceWith(document.createRange().createContextualFragment(markup));
+    }"""
+    page.evaluate(replace, player_html(scenes))
+    expect(page.locator(".lk-film .lk-picture")).to_be_focused()
+
+
+def test_closing_the_history_of_a_task_that_is_gone_keeps_the_focus_in_the_picture(page, run):
+    scene = as_json(scenes_of(run)[1])
+    open_widget(page, scene)
+    opener = page.locator(".lk-task").first
+    opener.press("Enter")
+    opener.evaluate("(task) => task.remove()")
+    page.keyboard.press("Escape")
+    expect(page.locator(".lk-picture")).to_be_focused()
 
 
 @pytest.mark.parametrize("redelivered_at", [3, 3.1])

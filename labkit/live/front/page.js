@@ -35,6 +35,10 @@ function mount(holder, scenes) {
     playhead.mode = widget.mode === "paused" ? "paused" : "playing";
     playhead.speed = widget.speed;
   }
+  if (globalThis.labkitFocusedPlayhead?.newest.film === playhead.newest.film) {
+    globalThis.labkitFocusedPlayhead = null;
+    if (document.activeElement === document.body) picture.focus();
+  }
   startAutomatically(holder, picture);
   picture.draw();
   picture.redraw();

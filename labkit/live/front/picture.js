@@ -52,7 +52,7 @@ export class Picture {
     this.send = send;
     this.root = add(parent, "div", { class: "lk-live", "data-frames": 0 });  // frames drawn, for measurements
     const body = add(this.root, "div", { class: "lk-body" });
-    this.caption = add(body, "div", { class: "lk-caption" });
+    this.caption = add(body, "div", { class: "lk-caption", role: "group", "aria-label": "Caption" });
     this.title = add(this.caption, "b");
     this.sentence = add(this.caption, "span");
     this.legend = new Legend(this.caption);
@@ -60,12 +60,13 @@ export class Picture {
     this.stage = new Stage(this.frame);
     this.output = new ProgramOutput(body, () => this.redraw());
     this.controls = new Controls(body, this.playhead, () => this.redraw());
-    this.history = new TaskHistory(body, (task, lane) => this.#lookUp(task, lane));
+    this.history = new TaskHistory(body, (task, lane) => this.#lookUp(task, lane), () => this.focus());
     this.history.listenTo(this.stage.taskLayer);
     const places = { stage: this.stage.element, bar: this.controls.element, overlay: body };
     this.faults = new FaultButtons(places, (fault, target) => send({ fault, target }));
     this.spoken = add(body, "div", { class: "lk-hidden", role: "status" });
 
+    this.frame.addEventListener("blur", () => this.#markScrollers());
     this.releaseKeys = claimKeys(this.root);
     this.resizes = new ResizeObserver(() => this.#resize());
     this.resizes.observe(this.root);
@@ -75,6 +76,31 @@ export class Picture {
   close() {
     this.resizes.disconnect();
     this.releaseKeys();
+  }
+
+  // Take the focus from a control that is gone. The picture is only focusable for that long, so that a click on it
+  // doesn't take the arrow keys away from the notebook.
+  focus() {
+    if (!this.frame.hasAttribute("tabindex")) this.frame.tabIndex = -1;
+    this.frame.focus({ preventScroll: true });
+  }
+
+  // Call `change`, and take the focus if that removes, hides or disables the element that has it.
+  keepingFocus(change) {
+    const focused = document.activeElement;
+    const wasInside = this.root.contains(focused);
+    change();
+    if (wasInside && (focused.disabled || !focused.getClientRects().length)) this.focus();
+  }
+
+  // Let the Tab key reach the part that may have to be scrolled.
+  #markScrollers() {
+    if (document.activeElement !== this.frame) this.frame.removeAttribute("tabindex");
+    if (this.#endless) {
+      this.caption.tabIndex = 0;
+    } else if (this.root.classList.contains("fixed")) {
+      this.frame.tabIndex = 0;
+    }
   }
 
   // Give a race a `height` in px, or "100%" of the parent; without one, it takes the height that it needs.
@@ -87,6 +113,7 @@ export class Picture {
     this.root.classList.toggle("fixed", height !== null);
     this.root.classList.toggle("no-heading", !heading);
     this.root.style.height = typeof height === "number" ? `${height}px` : height ?? "";
+    this.#markScrollers();
     this.#resize();
   }
 
@@ -139,7 +166,7 @@ export class Picture {
       this.#requested = false;
       if (!this.#motion || !this.playhead.newest || !this.root.isConnected) return;
       const skips = this.#isRace && this.playhead.moving && performance.now() - this.#drawn < RACE_FRAME_TIMES[this.playhead.mode];
-      if (!skips) this.draw();
+      if (!skips) this.keepingFocus(() => this.draw());
       if (this.playhead.moving) this.redraw();
     });
   }
@@ -179,7 +206,9 @@ export class Picture {
 
   #announce(scene) {
     if (this.spoken.textContent === scene.say) return;
-    if (!scene.final && this.playhead.moving && performance.now() - this.#announced < ANNOUNCE_INTERVAL) return;
+    // An endless picture's title says what the last button did, which can't wait.
+    const isNews = this.#endless && !this.spoken.textContent.startsWith(scene.title);
+    if (!isNews && !scene.final && this.playhead.moving && performance.now() - this.#announced < ANNOUNCE_INTERVAL) return;
     this.#announced = performance.now();
     setText(this.spoken, scene.say);
   }

@@ -7,9 +7,11 @@ export class TaskHistory {
   #opener = null;
   #lane;
 
-  // `lookUp(task, lane)` gets a task's number or a typed label, and has to call `show`.
-  constructor(overlay, lookUp) {
+  // `lookUp(task, lane)` gets a task's number or a typed label, and has to call `show`. `focusPicture` is called if
+  // the task has left the picture by the time its history is closed.
+  constructor(overlay, lookUp, focusPicture) {
     this.lookUp = lookUp;
+    this.focusPicture = focusPicture;
     this.element = add(overlay, "div", { class: "lk-history", role: "dialog", "aria-label": "Task history", hidden: "" });
     const tools = add(this.element, "div", { class: "lk-history-tools" });
     const label = add(add(tools, "label", {}, "Go to task "), "input", { size: 4 });
@@ -61,7 +63,8 @@ export class TaskHistory {
 
   #close() {
     this.element.hidden = true;
-    this.#opener?.focus({ preventScroll: true });
+    this.#opener.focus({ preventScroll: true });
+    if (document.activeElement !== this.#opener) this.focusPicture();
   }
 
   // The kernel has escaped every name in `markup`.

@@ -20,10 +20,12 @@ function render({ model, el }) {
   };
   for (const [event, listener] of Object.entries(listeners)) {
     model.on(event, (message) => {
-      listener(message);
+      picture.keepingFocus(() => listener(message));
       picture.redraw();
     });
   }
+  // The player that replaces this widget takes over the focus, too.
+  el.addEventListener("focusin", () => { globalThis.labkitFocusedPlayhead = playhead; });
   listeners["change:options"]();
   listeners["change:scene"]();
   listeners["change:faults"]();
