@@ -58,6 +58,12 @@ def _button(label: str, action: str, value: str, hint: str, *, available: bool =
     return {"label": label, "action": action, "value": value, "hint": hint, "available": available}
 
 
+def shortcut(edition: Edition) -> dict[str, str]:
+    """Return the action of the workers' buttons that the arrow keys go to, and the line that says so."""
+    action, label, _ = WORKER_BUTTONS[1] if edition.advanced else WORKER_BUTTONS[0]
+    return {"action": action, "hint": f"Press ↓ to go to {label}"}
+
+
 def worker_buttons(
     edition: Edition, running: Collection[str], statuses: Mapping[str, str], result: str
 ) -> dict[str, Any]:

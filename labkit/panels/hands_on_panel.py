@@ -267,7 +267,9 @@ class HandsOnPanel:
             has_room=len(running) < len(edition.names),
             can_restart=workbench is None or workbench.can_restart,
         )
-        self.toolbar.state = json.dumps({"rows": rows, "on": is_on, "questions": self._questions})
+        shortcut = controls.shortcut(edition)
+        state = {"rows": rows, "on": is_on, "questions": self._questions, "shortcut": shortcut}
+        self.toolbar.state = json.dumps(state)
 
     def _show_off(self, workbench: Workbench | None) -> None:
         """Replace the picture, whose workers and tasks no longer exist, with an empty one."""

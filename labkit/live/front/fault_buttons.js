@@ -114,5 +114,15 @@ export class FaultButtons {
       }
       setStyle(this.#onCards.get(key), rectangleCss(place));
     }
+    this.#sortAsShown(wanted);
+  }
+
+  // Make the keyboard's order match the picture, where a worker that comes back is in its old place.
+  #sortAsShown(wanted) {
+    const { activeElement } = document;
+    const buttons = [...wanted.keys()].map((key) => this.#onCards.get(key));
+    if (buttons.every((button, index) => button === this.layer.children[index])) return;
+    this.layer.append(...buttons);
+    if (buttons.includes(activeElement)) activeElement.focus({ preventScroll: true });
   }
 }

@@ -3,6 +3,34 @@ import { add, setAttribute } from "./dom.js";
 import { claimKeys } from "./keys.js";
 
 const HEARTBEAT_INTERVAL = 15000;  // ms
+const STEPS = { ArrowDown: 1, ArrowUp: -1 };
+
+// Make the up and down arrows go around from the toolbar through the workers' buttons that match `selector`, since
+// a task is over before Tab gets there. Slides leave these two keys to a control. Returns a function that undoes it.
+function linkToWorkers(toolbar, selector) {
+  let origin = toolbar.querySelector("button");
+  const onKey = (event) => {
+    const { key, target } = event;
+    const panel = toolbar.closest(".lkh");
+    const hasModifier = event.shiftKey || event.ctrlKey || event.altKey || event.metaKey;
+    if (!(key in STEPS) || hasModifier || !panel?.contains(target)) return;
+    if (toolbar.contains(target)) origin = target;
+    const stops = [origin, ...panel.querySelectorAll(selector)];
+    let next;
+    if (stops.includes(target)) {
+      next = stops.at((stops.indexOf(target) + STEPS[key]) % stops.length);
+    } else if (target.matches(".lk-picture")) {
+      // The picture has the focus after a worker's button has disappeared.
+      next = key === "ArrowDown" ? stops[1] ?? origin : origin;
+    } else {
+      return;
+    }
+    event.preventDefault();
+    next.focus();
+  };
+  addEventListener("keydown", onKey, true);
+  return () => removeEventListener("keydown", onKey, true);
+}
 
 function render({ model, el }) {
   const view = Math.random().toString(36).slice(2);
@@ -10,7 +38,7 @@ function render({ model, el }) {
   const root = add(el, "div", { class: "lkh-toolbar" });
   const buttons = new Map();
   el.classList.add("lkh-host");
-  const { questions } = JSON.parse(model.get("state"));
+  const { questions, shortcut } = JSON.parse(model.get("state"));
   if (questions.length) {
     const box = add(el, "div", { class: "lkh-questions" });
     add(box, "b", {}, "Questions to try");
@@ -18,6 +46,7 @@ function render({ model, el }) {
     for (const question of questions) add(list, "li", {}, question);
   }
 
+  const hintId = `lkh-keys-${view}`;
   // The buttons are created once, so that they keep the focus. Only their state changes.
   for (const groups of JSON.parse(model.get("state")).rows) {
     const row = add(root, "div", { class: "lkh-row" });
@@ -26,11 +55,14 @@ function render({ model, el }) {
       if (label) add(group, "span", {}, label);
       for (const { label: text, action, value } of members) {
         const button = add(group, "button", { type: "button" }, text);
+        if (look === "primary") button.setAttribute("aria-describedby", hintId);
         button.addEventListener("click", () => send(action, value));
         buttons.set(`${action} ${value}`, button);
       }
     }
   }
+
+  add(root, "div", { class: "lkh-keys", id: hintId }, shortcut.hint);
 
   function show() {
     const { rows, on } = JSON.parse(model.get("state"));
@@ -47,6 +79,7 @@ function render({ model, el }) {
   model.on("change:state", show);
   show();
   const releaseKeys = claimKeys(root);
+  const unlink = linkToWorkers(root, `.lk-${shortcut.action}`);
   const heartbeat = setInterval(() => send("here"), HEARTBEAT_INTERVAL);
   const leave = () => send("gone");
   addEventListener("pagehide", leave);
@@ -55,6 +88,7 @@ function render({ model, el }) {
     clearInterval(heartbeat);
     removeEventListener("pagehide", leave);
     releaseKeys();
+    unlink();
     leave();
   };
 }
