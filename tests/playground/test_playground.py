@@ -412,8 +412,16 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
         files[started.value.suggested_filename] = Path(started.value.path()).read_bytes()
     assert files["jobs-csv-verdict.png"].startswith(b"\x89PNG")
     assert b"<svg" in files["jobs-csv-verdict.svg"] and b"jobs.csv" in files["jobs-csv-verdict.svg"]
-    open_tab(page, "Table")
+
+    # The focus stays on the page when a result takes the place of the race.
+    open_tab(page, "Replay")
+    page.locator(".lkp-race .lk-picture").focus()
+    page.get_by_role("tab", name="Table").dispatch_event("click")
     page.get_by_role("columnheader", name="prefetch 1").wait_for(timeout=RUN)
+    assert page.locator(".lkp-page :focus").count() == 1
+    open_tab(page, "Help")
+    # Unlike Chromium, Safari doesn't let Tab reach a scrolling region on its own.
+    assert page.get_by_role("tabpanel", name="Help").get_attribute("tabindex") == "0"
     until(lambda: not left_behind(broker), "nothing is left")
 
     # Of several quick keystrokes, the last one counts. That many workers can only be simulated.

@@ -129,12 +129,14 @@ function render({ model, el }) {
     if (isKernelBusy()) return;
     const { markup, memento } = JSON.parse(model.get("state"));
     storage?.setItem(MEMENTO_KEY, memento);
-    const hadFocus = page.contains(document.activeElement);
+    const focused = document.activeElement;
+    // The frame also holds the race, which a chart takes the place of.
+    const hadFocus = (el.closest(".lkp") ?? page).contains(focused);
     const template = document.createElement("template");
     template.innerHTML = markup;
     morphChildren(page, template.content);
     showChart();
-    if (hadFocus && (!page.contains(document.activeElement) || document.activeElement.disabled)) {
+    if (hadFocus && (focused.disabled || !focused.getClientRects().length)) {
       page.querySelector("[aria-selected=true]").focus({ preventScroll: true });
     }
   }
@@ -160,6 +162,7 @@ function render({ model, el }) {
   page.addEventListener("click", (event) => {
     const button = event.target.closest("button");
     for (const menu of page.querySelectorAll("details[open]")) {
+      if (menu.contains(button)) menu.querySelector("summary").focus();
       if (button || !menu.contains(event.target)) menu.open = false;
     }
     if (!button) return;
