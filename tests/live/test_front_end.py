@@ -255,14 +255,11 @@ def test_the_player_that_replaces_a_live_view_takes_over_the_focus(page, run):
     expect(page.locator(".lk-film .lk-picture")).to_be_focused()
 
 
-def test_closing_the_history_of_a_task_that_is_gone_keeps_the_focus_in_the_picture(page, run):
-    scene = as_json(scenes_of(run)[1])
-    open_widget(page, scene)
-    opener = page.locator(".lk-task").first
-    opener.press("Enter")
-    opener.evaluate("(task) => task.remove()")
-    page.keyboard.press("Escape")
-    expect(page.locator(".lk-picture")).to_be_focused()
+def test_closing_the_history_of_a_task_that_is_gone_keeps_the_focus_in_the_picture(player):
+    task(player, 1).press("Enter")
+    task(player, 1).evaluate("(task) => task.remove()")
+    player.keyboard.press("Escape")
+    expect(player.locator(".lk-picture")).to_be_focused()
 
 
 @pytest.mark.parametrize("redelivered_at", [3, 3.1])
