@@ -12,6 +12,8 @@ def violations(page, within=None):
 
     ``within`` is a selector for the parts to check, such as the lab's own on a page of JupyterLab.
     """
+    # JupyterLab's body has no height, so axe would take its text for hidden and skip the contrast checks.
+    page.evaluate("document.body.style.minHeight = '100vh'")
     lines = []
     # The themes differ only in their colors.
     for theme, rules in (("light", {}), ("dark", {"runOnly": ["color-contrast", "link-in-text-block"]})):
