@@ -1,6 +1,7 @@
 """Write the configuration of a private broker, and build the environment that keeps it apart from any other RabbitMQ.
 
-``compose.yaml`` has the same settings inline.
+``compose.yaml`` and ``labkit/classroom/kubernetes/broker.yaml`` repeat these settings.
+``tests/brokers/test_configurations_agree.py`` compares the three, and lists the deliberate differences.
 """
 
 from __future__ import annotations

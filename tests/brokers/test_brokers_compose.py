@@ -220,16 +220,6 @@ def test_a_docker_engine_that_is_not_running_is_reported_as_such(tmp_path, monke
     assert "isn't running" in caught.value.what or "not installed" in caught.value.what
 
 
-def test_compose_yaml_has_the_configuration_of_a_private_node():
+def test_compose_yaml_has_the_host_name_by_which_the_lab_recognizes_it():
     text = (ROOT / "compose.yaml").read_text(encoding="utf-8")
-    for line in (
-        *node_config.FRESH_STATISTICS.splitlines(),
-        f"disk_free_limit.absolute = {node_config.DISK_FREE_LIMIT}",
-    ):
-        assert line in text
-    assert (
-        node_config.advanced_config().strip().replace("=> true", "=> ${LABKIT_PERMIT_TRANSIENT:-true}")
-        in text
-    )
-    assert f"${{RABBITMQ_IMAGE:-{compose_broker.DEFAULT_IMAGE}}}" in text
     assert f"hostname: {compose_broker.CLUSTER_NAME.partition('@')[2]}" in text

@@ -41,12 +41,6 @@ def test_the_hash_exchange_is_enabled_only_if_rabbitmq_ships_it(tmp_path, suffix
     assert enabled_plugins(program).endswith(f",{HASH_EXCHANGE_PLUGIN}].\n")
 
 
-def test_compose_yaml_enables_it_for_the_single_node_and_the_cluster():
-    text = (Path(__file__).parents[2] / "compose.yaml").read_text(encoding="utf-8")
-    assert f"[rabbitmq_management,rabbitmq_prometheus,{HASH_EXCHANGE_PLUGIN}]." in text
-    assert text.count("target: /etc/rabbitmq/enabled_plugins") == 2
-
-
 @needs_links
 def test_a_new_node_sees_unrelated_plugins_only_after_its_boot(program, tmp_path):
     links = Path(first_boot.prepare(program, tmp_path / "node")["RABBITMQ_PLUGINS_DIR"])
