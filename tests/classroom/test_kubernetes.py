@@ -36,9 +36,9 @@ def start_server(values, broker, monkeypatch):
     for name, value in known.items():
         monkeypatch.setenv(f"BROKER_{name}", str(value))
     config = SimpleNamespace(KubeSpawner=SimpleNamespace())
-    # Each virtual host takes a while to create and delete, and two show as much as eight.
     hook = {"c": config}
     exec(values["hub"]["extraConfig"]["broker"], hook)
+    # Each virtual host takes a while to create and delete, and two show as much as eight.
     hook["OPEN_LABS"] = 2
     environments = []
 
@@ -54,8 +54,18 @@ def start_server(values, broker, monkeypatch):
     with management.of(broker) as api:
         for vhost in set().union(*map(vhosts_in, environments)):
             api.delete_tenant("vhosts", vhost)
-        for account in set(map(user_in, environments)) - {user}:
+        for account in set(map(user_in, environments)):
             api.delete_tenant("users", account)
+
+
+@pytest.fixture
+def administrator(broker):
+    """The name of a second administrator, so that a faulty hook can't lock the other tests out of the broker."""
+    name = "operator"
+    with management.of(broker) as api:
+        api.put(f"users/{name}", {"password_hash": "", "tags": "administrator"})
+        yield name
+        api.delete_tenant("users", name)
 
 
 def user_in(environment):
@@ -101,8 +111,7 @@ def test_a_learner_keeps_the_account_with_their_name_and_its_queues(broker, star
 
 
 @pytest.mark.own_broker
-def test_no_name_leads_to_another_users_account_or_virtual_hosts(broker, start_server):
-    administrator = broker.management_credentials[0]
+def test_no_name_leads_to_another_users_account_or_virtual_hosts(broker, start_server, administrator):
     environments = [start_server(name) for name in ("ada", "ada-lab-1", "ada,{ben}", administrator)]
     replacement = user_in(environments[1])
     environments.append(start_server(replacement))
