@@ -102,6 +102,8 @@ def _bubblewrap() -> Path:
 
 def interrupt(bubblewrap_pid: int) -> None:
     """Send SIGINT to the command in a sandbox. bubblewrap passes no signals on, and kills everything if it gets one."""
+    if sys.platform != "linux":
+        return
     with ignoring(psutil.Error):
         for process in psutil.Process(bubblewrap_pid).children(recursive=True):
             # Kernels, terminals and brokers have process groups of their own.
