@@ -249,16 +249,21 @@ def test_only_the_teacher_gets_the_teachers_page(school):
 
 
 @pytest.mark.night
-def test_a_browser_stays_logged_in_when_the_class_begins_again(rabbitmq, tmp_path):
+def test_a_browser_stays_logged_in_when_the_class_begins_again(rabbitmq, any_bubblewrap, tmp_path):
     port = free_port()
     command = [sys.executable, "-m", "labkit", "class", "--learners", 1, "--port", port]
     options = ["--allow-root"] if os.geteuid() == 0 else []
     address = f"http://127.0.0.1:{port}"
     with requests.Session() as browser:
         for begins in range(2):
-            with Program(*command, *options, LABKIT_HOME=tmp_path, LABKIT_BROKER="node") as program:
+            flags = options if begins else [*options, "--no-sandbox"]
+            with Program(*command, *flags, LABKIT_HOME=tmp_path, LABKIT_BROKER="node") as program:
                 code = program.wait_for(r"^ +learner-01 +([a-z]{8})$", STARTED)[1]
                 program.wait_for("All servers are ready", STARTED)
+                family = psutil.Process(program.process.pid).children(recursive=True)
+                sandboxed = any(member.name() == "bwrap" for member in family if member.is_running())
+                assert sandboxed == (begins and not isinstance(any_bubblewrap, SetupError))
+                assert ("NOT sandboxed" in program.output) != sandboxed
                 if not begins:
                     browser.get(f"{address}/hub/login", timeout=60)
                     form = {"username": "code", "password": code, "_xsrf": browser.cookies.get("_xsrf")}
