@@ -92,7 +92,8 @@ def school(rabbitmq, any_bubblewrap, tmp_path_factory):
         assert program.end(120) == 0
         until(lambda: not any(map(psutil.Process.is_running, family)), "the class's processes to be gone")
     if node_log := next(work.glob(".labkit/node/log/rabbit.log"), None):
-        assert "is stopped" in node_log.read_text(encoding="utf-8"), "the learner's node wasn't killed"
+        # A lab's own virtual host stops when the lab closes, but this one stops only when the node shuts down.
+        assert "Virtual host '/' is stopping" in node_log.read_text(encoding="utf-8")
 
 
 def run_as(name, school, code):
