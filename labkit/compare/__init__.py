@@ -9,6 +9,7 @@ across seeds and across the values of one setting.
 # `planning` validates a comparison, `race` runs it with one `lane` per strategy, and `measurement` scores each run.
 # `support` says which settings take effect where.
 # `model` predicts a run, for the estimate in a plan and for `simulation`.
+# `scaling` lets a lane's number of workers follow its queue.
 # `worker_pool` starts a lane's workers. `fault_clock` decides when a fault happens, and `fault_targets` applies it.
 
 from typing import TYPE_CHECKING

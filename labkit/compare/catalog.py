@@ -16,7 +16,8 @@ from labkit.clients.worker_settings import setting
 from labkit.compare import pika_lines
 from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout, queue_per_worker
 from labkit.compare.priorities import QUORUM_HIGH_PRIORITY
-from labkit.compare.strategy import Strategy, with_settings
+from labkit.compare.scaling.strategy import Autoscale as Autoscale
+from labkit.compare.strategy import RACE_ONLY, Strategy, with_settings
 from labkit.compare.task_attributes import LONG, SHORT, quickest_class
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
@@ -461,3 +462,4 @@ Polling().register("polling")
 RandomQueue(prefetch=1).register("random")
 TwoChoices(prefetch=1).register("two-choices")
 ShortestQueue(prefetch=1).register("shortest-queue")
+RACE_ONLY["autoscale"] = Autoscale(prefetch=1)

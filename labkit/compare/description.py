@@ -9,7 +9,13 @@ from labkit.tasks import Task
 
 
 def describe(
-    tasks: Sequence[Task], team: Sequence[float], pace: float, latency: float, speed_up: float
+    tasks: Sequence[Task],
+    team: Sequence[float],
+    pace: float,
+    latency: float,
+    speed_up: float,
+    *,
+    is_scaled: bool = False,
 ) -> str:
     """Return a few sentences about the comparison. The tasks, ``pace`` and ``latency`` are not yet sped up."""
     shortest = duration(min(task.cost for task in tasks) * pace)
@@ -20,6 +26,8 @@ def describe(
     if len(set(team)) > 1:
         text += " with different speeds"
     text += " processes" if len(team) == 1 else " process"
+    if is_scaled:
+        text = "Autoscaled workers process"
     text += f" {plural(len(tasks), 'task')}"
     if pace and any(task.cost for task in tasks):
         text += f" of {shortest}" if longest in (shortest, duration(0)) else f" of {shortest} to {longest}"

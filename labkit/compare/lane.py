@@ -17,6 +17,9 @@ from labkit.compare.lane_queues import LaneQueues
 from labkit.compare.load_routing import LoadRouter
 from labkit.compare.own_command import UNSEEN_STARTS, early_acks, mismatches
 from labkit.compare.planning import ComparisonPlan, Entry
+from labkit.compare.scaling.scaler import Scaler
+from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.scaling.team import ScaledTeam
 from labkit.compare.worker_pool import WorkerPool, check_entry
 from labkit.lab.fault_schedule import Fault
 from labkit.ledger import Ledger
@@ -66,6 +69,7 @@ class Lane:
         self._pace = plan.pace
         self._publishing: dict[str, Any] = {}  # the producer's settings
         self._router: LoadRouter | None = None
+        self._scaler: Scaler | None = None
         self._notes = list(plan.notes)
         self._caveats: list[str] = []
         self._load = LoadWatch()
@@ -85,6 +89,7 @@ class Lane:
             self._pool = pool.in_lab(lab, self.strategy.command)
             self._queues = LaneQueues(lab, self.strategy.queue_type, self._pool.kind)
             self._injector = LaneInjector(lab, self._names, self._add_worker, self.has_work_left)
+            self._injector.is_scaled = self._entry.layout.is_scaled
             self.faults = self._injector.faults
             self.lab = lab
             try:
@@ -96,6 +101,8 @@ class Lane:
         """Declare the queues, and start the workers or, with ``publish_first``, publish the tasks."""
         self._queues.declare(self._entry.layout.queues)
         self._publishing = self._producer_settings()
+        if isinstance(self.strategy, Autoscale):
+            self._prepare_scaler(self.strategy)
         if self.strategy.publish_first:
             self._publish(timeout=self._timeout)
         else:
@@ -109,7 +116,9 @@ class Lane:
             self._publish(wait=False)
         self.ledger = self.lab.ledger
         self.running = True
-        self._injector.started = True
+        if self._scaler is not None:
+            self._scaler.start()
+        self._injector.start()
 
     def wait_for_new_workers(self, is_cancelled: Callable[[], bool]) -> None:
         """Wait for the workers that are scheduled to join or get their network back, since they may finish the run."""
@@ -124,13 +133,16 @@ class Lane:
     def finish(self) -> Run:
         """Wait until nothing more can happen to any task, and return the run."""
         # There is no telling how long a command takes, so it may go on for as long as tasks keep finishing.
-        is_open_ended = self._pool.kind == "command" and not self._pace
+        # The same goes for a scaler, whose team the estimate can't foresee.
+        is_open_ended = (self._pool.kind == "command" and not self._pace) or self._scaler is not None
         timeout = self._given_timeout if is_open_ended else self._timeout
         try:
             with self._load:
                 run: Run = self.lab.finish(name=self.strategy.label, timeout=timeout)
         finally:
             self.running = False
+        if self._scaler is not None:
+            self._scaler.raise_if_failed()
         return run
 
     def tasks_over(self) -> int:
@@ -151,6 +163,9 @@ class Lane:
         plan = self._plan
         faults = run.about.setdefault("faults", [])
         self._notes += self._injector.notes([fault["what"] for fault in faults], plan.speed_up)
+        if self._scaler is not None:
+            run.about["scaling"] = self._scaler.record().to_about()
+            self._notes += [f"With {quoted(self.strategy.label)}, {note}" for note in self._scaler.notes()]
         run.about |= {
             "strategy": self.strategy.settings(),
             "queue_arguments": {name: dict(values) for name, values in self._entry.layout.queues.items()},
@@ -220,12 +235,23 @@ class Lane:
         first_queue = next(iter(self._queues.names.values()))
         self.lab.publish(first_queue, self._plan.tasks, **self._publishing, **settings)
 
+    def _prepare_scaler(self, strategy: Autoscale) -> None:
+        subscriptions = self._entry.layout.subscriptions
+
+        def start_worker(worker: int) -> None:
+            self._start_workers([worker], subscriptions[worker], self._worker_settings(worker))
+
+        (queue,) = self._queues.names.values()
+        team = ScaledTeam(self.lab, strategy, self._names, start_worker)
+        self._scaler = Scaler(self.lab, strategy, queue, team, len(self._plan.tasks), self.has_work_left)
+        self.lab._experiment.supervise(self._scaler, loads=self._loads)
+
     def _start_team(self) -> None:
         """Start the workers in order, those with the same queues and settings in one call."""
-        roles = [
-            (queues, self._worker_settings(worker))
-            for worker, queues in enumerate(self._entry.layout.subscriptions)
-        ]
+        subscriptions = self._entry.layout.subscriptions
+        if isinstance(self.strategy, Autoscale):
+            subscriptions = subscriptions[: self.strategy.min_workers]
+        roles = [(queues, self._worker_settings(worker)) for worker, queues in enumerate(subscriptions)]
         for (queues, settings), workers in groupby(range(len(roles)), key=roles.__getitem__):
             if queues:
                 self._start_workers(list(workers), queues, settings)

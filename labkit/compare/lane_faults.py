@@ -11,7 +11,7 @@ from functools import partial
 import pika
 
 from labkit.compare.fault_targets import THREAD_ACTIONS, FaultInjector, FaultTarget, Outcome, new_worker_name
-from labkit.errors import LabError
+from labkit.errors import LabError, UsageError
 from labkit.faults import JOIN
 from labkit.lab import Lab
 from labkit.lab.fault_schedule import DROP_ACK, Fault
@@ -20,6 +20,7 @@ from labkit.tap import Tap
 
 # After one of these, tasks that seem stranded can be processed after all.
 RECOVERIES = (JOIN, "release")
+CANNOT_JOIN = "The lab can't add a worker to a team whose size a scaler decides."
 
 
 class LaneInjector(FaultInjector):
@@ -33,7 +34,8 @@ class LaneInjector(FaultInjector):
         has_work_left: Callable[[], bool],
     ) -> None:
         super().__init__(lab)
-        self.started = False
+        self.is_scaled = False
+        self._started: float | None = None  # the ledger's time
         self._names = names
         self._start_worker = add_worker
         self._has_work_left = has_work_left
@@ -43,12 +45,20 @@ class LaneInjector(FaultInjector):
         self._tap: Tap | None = None
         self._tapped: set[str] = set()
 
+    def start(self) -> None:
+        """Note that the lane has started."""
+        self._started = self._ledger.now()
+
     def elapsed(self) -> float | None:
-        """Return the seconds since the lane had both a task and a worker, or None until then."""
+        """Return the seconds since the lane had both a task and a worker or a scaler, or None until then."""
         first_task = self._ledger.first_task_time()
-        if first_task is None or not self.started:
+        if first_task is None or self._started is None:
             return None
-        connected = next((event.time for event in self._ledger.events({Kind.CONNECTED})), first_task)
+        connected = next((event.time for event in self._ledger.events({Kind.CONNECTED})), None)
+        if self.is_scaled and (connected is None or connected > self._started):
+            connected = self._started
+        if connected is None:
+            connected = first_task
         return self._ledger.now() - max(first_task, connected)
 
     def has_work_left(self) -> bool:
@@ -126,6 +136,8 @@ class LaneInjector(FaultInjector):
             raise
 
     def _add_worker(self, fault: Fault) -> None:
+        if self.is_scaled:
+            raise UsageError(CANNOT_JOIN, do="Raise min_workers instead.")
         with self._joining:
             name = new_worker_name(self._names)
             self._apply(Fault(JOIN, name, fault.after), partial(self._start_worker, name))

@@ -80,6 +80,7 @@ class Layout:
         str, ...
     ] = ()  # like ``notes``, but they cast doubt on the label, so the verdict starts with them
     grown: Layout | None = None  # with the workers that are scheduled to join, if there are any
+    is_scaled: bool = False  # a scaler decides how many of the workers are running
 
     @cached_property
     def distinct_destinations(self) -> list[Destination]:

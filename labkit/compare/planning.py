@@ -16,6 +16,7 @@ from labkit.compare.description import describe
 from labkit.compare.feasibility import checked_layout, team_settings, with_true_label
 from labkit.compare.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
 from labkit.compare.model import refusals
+from labkit.compare.scaling.strategy import Autoscale, likely_team
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.shortage import shortage
 from labkit.compare.strategy import Strategy, checked_strategies, with_settings
@@ -268,7 +269,11 @@ def plan_comparison(
         own_team = tuple(strategy.team(team))
         max_queues = MAX_SIMULATED_QUEUES if simulated else MAX_QUEUES
         layout = checked_layout(strategy, tasks, own_team, broker, max_queues, joins)
-        prediction = replay(strategy, layout, own_team, own_workload, delay).faster(speed_up)
+        if isinstance(strategy, Autoscale):
+            layout = strategy.fitted(layout, team, joins)
+        likely = likely_team(strategy, layout)
+        prediction = replay(strategy, likely, own_team[: len(likely.subscriptions)], own_workload, delay)
+        prediction = prediction.faster(speed_up)
         entries.append(Entry(strategy, layout, own_team, own_names, prediction))
     all_timers = [timers.StrategyTimers(entry.strategy, entry.layout) for entry in entries]
     max_speed_up = timers.checked_limit(all_timers, speed_up, broker)
@@ -288,6 +293,10 @@ def plan_comparison(
         and (tuple(team), pace, speed_up) == (base.speeds, base.seconds_per_dot, 1)
         and (latency, scheduled) == (base.latency, base.faults)
     )
+    is_scaled = all(entry.layout.is_scaled for entry in entries)
+    description = describe(own_tasks, team, pace, latency, speed_up, is_scaled=is_scaled)
+    if is_scaled and (workers is not None or speeds is not None) and tuple(team) != base.speeds:
+        notes.append("The comparison's workers aren't used, because every strategy scales its own.")
     own_title = base.title if workload is None else ""
     return ComparisonPlan(
         entries=tuple(entries),
@@ -298,7 +307,7 @@ def plan_comparison(
         faults=scheduled,
         repeat=checks.whole("repeat", repeat, 1),
         title=own_title if title is None else _title(title),
-        description=base.description if is_unchanged else describe(own_tasks, team, pace, latency, speed_up),
+        description=base.description if is_unchanged else description,
         focus=base.focus if focus is None else checked_focus(focus),
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,

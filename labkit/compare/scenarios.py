@@ -2,7 +2,7 @@
 
 Their durations suit the load chart. The management API has no numbers for the first second or two of a run, and it can
 miss a load that lasts less than a second. So a strategy runs for at least 10 seconds unless it is several times as fast
-as the slowest one, and a race takes about 20 seconds at most.
+as the slowest one, and a race takes about 25 seconds at most.
 
 A strategy that you add can take longer: a single active consumer needs about a minute.
 """
@@ -194,6 +194,15 @@ def _celery(name: str, *, multiplier: int, acks_late: bool = False) -> Strategy:
     )
 
 
+def _scaled(name: str, metric: str, prefetch: int | None) -> Strategy:
+    return Strategy.named("autoscale", name=name, metric=metric, prefetch=prefetch, grace=0.5)
+
+
+def _small_batch() -> list[Task]:
+    # One worker needs 24 s for all of them, and a task outlasts the API's delay, the cooldown and the grace period.
+    return [_task(4.0, key=_account(number)) for number in range(6)]
+
+
 def _strategies(*texts: str) -> tuple[Strategy, ...]:
     return tuple(map(Strategy.parse, texts))
 
@@ -298,6 +307,19 @@ SCENARIOS: dict[str, Scenario] = {
             _busy_stream,
             (_holding("shortest-queue", loads="api"), _holding("random"), _holding("shortest-queue")),
             focus="finish",
+        ),
+        Scenario(
+            "autoscale",
+            "Autoscaling by queue length",
+            "Should a scaler count only the ready messages, or the total? Does the prefetch count matter?",
+            "A scaler runs 1 to 6 workers for a backlog of 6 tasks of 4 s each. A removed worker gets 0.5 s to finish.",
+            _small_batch,
+            (
+                _scaled("ready, no prefetch limit", "ready", None),
+                _scaled("total, no prefetch limit", "total", None),
+                _scaled("ready, prefetch 1", "ready", 1),
+                _scaled("total, prefetch 1", "total", 1),
+            ),
         ),
     )
 }

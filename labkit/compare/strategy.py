@@ -23,12 +23,19 @@ from labkit.tasks.typed_durations import parse_duration
 
 #: The queue types that a strategy can use.
 TYPES: tuple[QueueType, ...] = get_args(QueueType)
-#: The available strategies, by name. Add your own with ``Strategy.register``.
+#: The strategies for a fixed team, by name. Add your own with ``Strategy.register``. ``"autoscale"`` isn't among them,
+#: so that you can pass them all to the model; get it with ``Strategy.named``.
 STRATEGIES: dict[str, Strategy] = {}
+RACE_ONLY: dict[str, Strategy] = {}  # the built-in strategies that the model can't simulate, by name
 API_IS_APPROXIMATED = (
     "The model only approximates the management API's delay, and assumes one-second statistics."
 )
 _CLASSES: dict[str, type[Strategy]] = {}  # every subclass, by ``_saved_name``
+
+
+def named_strategies() -> dict[str, Strategy]:
+    """Return every strategy that has a name. One that a user has registered hides a namesake in ``RACE_ONLY``."""
+    return STRATEGIES | {name: strategy for name, strategy in RACE_ONLY.items() if name not in STRATEGIES}
 
 
 def _saved_name(strategy_class: type) -> str:
@@ -434,16 +441,17 @@ class Strategy(TeamSettings):
 
     @staticmethod
     def named(name: str, /, **settings: Any) -> Strategy:
-        """Return the strategy with this name from ``STRATEGIES``, with the given settings changed.
+        """Return the built-in or registered strategy with this name, with the given settings changed.
 
         Raises:
             UsageError: The name or a setting is unknown, or a value is invalid.
         """
-        if not isinstance(name, str) or name not in STRATEGIES:
-            closest = difflib.get_close_matches(str(name), STRATEGIES, n=1)
-            do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of these: {', '.join(STRATEGIES)}."
+        known = named_strategies()
+        if not isinstance(name, str) or name not in known:
+            closest = difflib.get_close_matches(str(name), known, n=1)
+            do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of these: {', '.join(known)}."
             raise UsageError(f"There is no strategy named {name!r}.", do=do, field="strategies")
-        strategy = STRATEGIES[name]
+        strategy = known[name]
         checks.setting_names(f"The strategy {name!r}", settings, [field.name for field in fields(strategy)])
         return with_settings(strategy, **settings)
 
@@ -481,7 +489,7 @@ class Strategy(TeamSettings):
         arguments = []
         changed = self._changed_settings()
         creation = vars(self).get(parameters.CREATION)
-        for name, registered in STRATEGIES.items():
+        for name, registered in named_strategies().items():
             if type(registered) is type(self) is not Strategy and parameters.have_same_parameters(
                 self, registered
             ):

@@ -60,7 +60,11 @@ SEVERAL_QUEUES = "queues_for"
 EVERYWHERE = Support(YES, YES, YES, YES, YES)
 POLLING = Support(REFUSED, REFUSED, YES, SCALED, YES, "a polling interval", MIN_POLL_INTERVAL)
 
-#: A row such as "ack=forgotten" takes precedence for that value.
+AUTOSCALE = "autoscale"
+# The API's delay doesn't speed up, and it decides what a scaler sees.
+SCALING = Support(YES, YES, REFUSED, REFUSED, YES, "autoscaling")
+
+#: A row such as "ack=forgotten" takes precedence for that value, and "autoscale.interval" for that strategy.
 SETTINGS: dict[str, Support] = {
     # Of a strategy and of a worker
     "prefetch": Support(YES, TAPPED, YES, YES, YES),
@@ -91,6 +95,15 @@ SETTINGS: dict[str, Support] = {
     "hashing=exchange": Support(YES, YES, REFUSED, YES, YES, "the consistent-hash exchange"),
     "interval": POLLING,
     "choices": EVERYWHERE,
+    AUTOSCALE: SCALING,
+    "min_workers": SCALING,
+    "max_workers": SCALING,
+    "target": SCALING,
+    "metric": SCALING,
+    "autoscale.interval": SCALING,
+    "startup": SCALING._replace(code=COMMENT),
+    "cooldown": SCALING,
+    "grace": SCALING,
     # Of a worker
     "speed": Support(YES, WARNED, YES, YES, COMMENT, "the workers' speeds"),
     "seconds_per_dot": Support(YES, WARNED, YES, SCALED, COMMENT),

@@ -189,6 +189,10 @@ def check_entry(entry: Entry, plan: ComparisonPlan, worker_kind: str, command: s
         column: Literal["command", "processes"] = "command" if worker_kind == "command" else "processes"
         check_worker({"latency": plan.latency}, 1, column, field="latency")
         warnings.caveats.extend(check_support(strategy, used, column))
+        if layout.is_scaled:
+            warnings.notes.append(
+                "New worker processes start one after another, and the time that takes is added to startup."
+            )
     if worker_kind == "command":
         used.append(used_setting("command", command))
         warnings.pending.extend(own_command.unpassed_settings(strategy, command, layout.worker_settings))

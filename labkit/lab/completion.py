@@ -46,8 +46,12 @@ def finish(
     if timeout is not None:
         checks.seconds("timeout", timeout)
     with session.reuse_connections():
-        stall = Stall(experiment.ledger, _slowest_pace(experiment, seconds_per_dot))
+        supervisor = experiment.supervisor
+        patience = 0.0 if supervisor is None else supervisor.patience
+        stall = Stall(experiment.ledger, _slowest_pace(experiment, seconds_per_dot), patience)
         notes = _wait(session, experiment, timeout, stall, name or "Processing tasks", progress=progress)
+        if supervisor is not None:
+            supervisor.stop()
         experiment.programs.record_ending()
         notes += experiment.programs.notes()
         # From here on the run is complete, so a cancellation only cuts the wait for the broker's metrics short.
@@ -244,8 +248,12 @@ def _has_extra_messages(experiment: Experiment) -> bool:
 
 
 def _consumer_expected(session: LabSession, experiment: Experiment) -> bool:
-    """Return True if the quiet is temporary: a queue has no leader, or its workers are asleep or reconnecting."""
+    """Return True if the quiet is temporary: a queue has no leader, or its workers are asleep or yet to connect."""
     if experiment.missing.without_leader():
+        return True
+    supervisor = experiment.supervisor
+    may_grow = supervisor is not None and supervisor.may_add_workers()
+    if may_grow and any(_has_messages(session, queue) for queue in experiment.queues):
         return True
     polled = {worker.queues for worker in experiment.workers if worker.polls and worker.is_alive()}
     for queues in polled:

@@ -7,7 +7,7 @@ import copy
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, Protocol
 
 import pika
 
@@ -42,6 +42,18 @@ from labkit.tasks import Task
 STOP_TIMEOUT = 1.0  # seconds in which workers may finish their task when the experiment ends
 
 
+class Supervisor(Protocol):
+    """Something that starts and removes an experiment's workers while it runs, such as an autoscaler."""
+
+    patience: float  # seconds for which it may keep tasks from finishing
+
+    def may_add_workers(self) -> bool:
+        """Return True if waiting tasks can still get a worker."""
+
+    def stop(self) -> None:
+        """Leave the workers as they are from now on."""
+
+
 class Experiment:
     """Starts with an empty ledger, in which the open taps record from now on."""
 
@@ -61,6 +73,7 @@ class Experiment:
         self.previous_programs: dict[str, Program] = {}  # of the experiment that finished just before
         self.process_queues: dict[Program, str] = {}  # of each worker process, and each program that polls
         self.sampler: LoadSampler | None = None
+        self.supervisor: Supervisor | None = None
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
         self.depths = FinalDepths(session, self.ledger)
         self.at_end = contextlib.ExitStack()  # what else to call when it ends
@@ -107,6 +120,13 @@ class Experiment:
         """Read them regularly from now on, if they are wanted."""
         if self.sampler is not None and self.sampler.ident is None:
             self.sampler.start()
+
+    def supervise(self, supervisor: Supervisor, *, loads: bool) -> None:
+        """Hand the workers over to a supervisor. With ``loads``, read the broker's metrics even without workers."""
+        self.supervisor = supervisor
+        if loads:
+            self._prepare_sampler()
+            self._start_sampler()
 
     def measure_taps(self) -> None:
         """Read the broker's metrics for clients behind taps, if a tap asks for that."""
@@ -402,6 +422,8 @@ class Experiment:
     def stop(self) -> None:
         """Stop everything that takes part, then run the ``at_end`` callbacks. No error skips a step."""
         self.stopped = True
+        if self.supervisor is not None:
+            self.supervisor.stop()
         self.ledger.record_cleanup()
         # Connections that end now are not crashes: the taps record them in a ledger that is thrown away.
         self._taps.record_in(Ledger(self._session.message_ids))

@@ -21,9 +21,13 @@ _PACKAGE = str(Path(__file__).parents[1])
 
 
 class Stall:
-    """Measures for how much longer than planned an experiment has gone without finishing a task."""
+    """Measures for how much longer than planned an experiment has gone without finishing a task.
 
-    def __init__(self, ledger: Ledger, seconds_per_dot: float) -> None:
+    ``patience`` is the number of seconds that are planned on top of the tasks' own times.
+    """
+
+    def __init__(self, ledger: Ledger, seconds_per_dot: float, patience: float = 0.0) -> None:
+        self._patience = patience
         self._ledger = ledger
         self._seconds_per_dot = seconds_per_dot
         self._progress: object = None
@@ -59,7 +63,7 @@ class Stall:
             held = filter(None, map(self._ledger.task, self._ledger.task_ids(Outcome.IN_FLIGHT)))
             work = [task.cost * self._seconds_per_dot for task in held]
             self._planned = max([0.0, *work, *(task.delay for task in self._ledger.unrecorded_tasks())])
-        return self.seconds >= limit + self._planned
+        return self.seconds >= limit + self._planned + self._patience
 
 
 def describe_loop(ledger: Ledger, min_requeues: int = LOOP_REQUEUES) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import NamedTuple
 
 from labkit.ledger.events import Event, Kind
@@ -81,6 +82,17 @@ class ConnectionTimes:
     connected: list[tuple[float, float]] = field(default_factory=list)
     paused: list[tuple[float, float]] = field(default_factory=list)
     disconnects: list[Disconnect] = field(default_factory=list)
+
+    @property
+    def absences(self) -> list[tuple[float, float]]:
+        """The times from an exit until another worker connected under the same name."""
+        exits = {ending.time for ending in self.disconnects if ending.kind is not Kind.DISCONNECTED}
+        return [(left, back) for (_, left), (back, _) in pairwise(self.connected) if left in exits]
+
+    @property
+    def has_reconnected(self) -> bool:
+        """True if a worker connected again after it had lost its connection, as opposed to being replaced."""
+        return len(self.connected) > 1 + len(self.absences)
 
     def left_before(self, moment: float) -> bool:
         """Return True if the worker was connected before this moment only."""

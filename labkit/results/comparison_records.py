@@ -30,6 +30,7 @@ DTYPES = {
     **dict.fromkeys(
         ("done", "published", "workers", "redelivered", "done_twice", "lost", "stranded"), "int64"
     ),
+    **dict.fromkeys(("peak_workers", "interrupted"), "int64"),
     **dict.fromkeys(("winner", "simulated"), "bool"),
     "out_of_order": "Int64",
 }
@@ -74,7 +75,11 @@ def columns_of(verdict: Verdict, title: str = "") -> Columns:
     columns["speed_up"] = lambda result: result.facts.conditions.speed_up
     if any(result.facts.conditions.simulated for result in verdict.results):
         columns["simulated"] = lambda result: result.facts.conditions.simulated
-    return columns | {name: column for name, column in timed.items() if name not in columns}
+    columns |= {name: column for name, column in timed.items() if name not in columns}
+    columns["worker_seconds"] = lambda result: result.worker_seconds
+    columns["peak_workers"] = lambda result: result.peak_workers
+    columns["interrupted"] = lambda result: result.interrupted
+    return columns
 
 
 def _has_waits(result: Result) -> bool:

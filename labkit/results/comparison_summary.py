@@ -7,7 +7,7 @@ from itertools import product
 from labkit.results import circumstances
 from labkit.results.comparison import Comparison, plain_text
 from labkit.results.comparison_table import Row, other_differences
-from labkit.results.measures import TOTAL_TIME, largest_cost
+from labkit.results.measures import TOTAL_TIME, WORKER_SECONDS, largest_cost
 from labkit.results.verdict import Verdict
 
 # Rows that are shown unless they are zero for every strategy. The last two exist only if the teams differ.
@@ -49,7 +49,11 @@ def _deciding_headings(verdict: Verdict) -> set[str]:
         measures += [verdict.trade_off.gain, verdict.trade_off.cost]
     if verdict.doubt is not None:
         measures.append(verdict.doubt.measure)
+    if verdict.teams_differ:
+        measures.append(WORKER_SECONDS)
     for winner, other in product(verdict.winners, verdict.complete):
         measures += [verdict.advantage(winner, other), largest_cost(winner, other, verdict.groups)]
     headings = {measure.heading for measure in measures if measure is not None}
+    if any(result.facts.scaling is not None for result in verdict.results):
+        headings |= {"Peak workers", "Interrupted"}
     return headings | {"Done"} if verdict.incomplete else headings

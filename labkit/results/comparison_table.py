@@ -15,6 +15,7 @@ from labkit.results.measures import (
     FINISH_TIE_BREAKERS,
     LONGEST_WAIT,
     OUT_OF_ORDER,
+    WORKER_SECONDS,
     Measure,
     measures_of,
     task_measure,
@@ -162,8 +163,24 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
     leaders = [verdict.trade_off.leader] if verdict.trade_off else verdict.winners
     if any(verdict.advantage(*pair) is longest for pair in product(leaders, verdict.complete)):
         yield _times(longest, "the longest time from publishing a task until it finished")
-    if len({result.workers for result in results}) > 1:
+    if len({result.workers for result in results}) > 1 and not any(
+        result.facts.scaling for result in results
+    ):
         yield _count("Workers", lambda result: result.workers)
+    yield _Metric(
+        WORKER_SECONDS.heading,
+        lambda result: result.worker_seconds,
+        WORKER_SECONDS.text,
+        "the time for which workers were running, busy or not, summed over all workers",
+    )
+    yield _count(
+        "Peak workers", lambda result: result.peak_workers, "the most workers running at the same time"
+    )
+    yield _count(
+        "Interrupted",
+        lambda result: result.interrupted,
+        "how many times a task was cut short because its worker was killed or crashed",
+    )
     has_pools = any(result.slots > result.workers for result in results)
     if has_pools and len({result.slots for result in results}) > 1:
         yield _count("Slots", lambda result: result.slots)

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import cached_property
-from itertools import accumulate
+from itertools import accumulate, islice
 from math import inf
 from typing import Any, TypeVar, cast
 
@@ -21,6 +21,7 @@ from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.conditions import Conditions
 from labkit.results.fault_records import DISCONNECTION, FaultRecord, faults_of
 from labkit.results.overhead import COMPLETED, PlannedTimes, without_overhead
+from labkit.results.scaling import Scaling
 from labkit.results.task_measures import TaskTimes, Waits, grouped, overtakers
 from labkit.tasks import Task
 from labkit.tasks.schedule import bursts, jain
@@ -44,8 +45,9 @@ class RunFacts:
       ``skips``, ``interventions``, ``records`` and ``ledger`` itself.
     - **The first task** (``first_task``): ``faults``, ``arrivals`` and ``makespan``.
     - **The start** (``start``), when there was first both a task and a worker: ``attempts``, ``first_attempts``,
-      ``times``, ``times_without_overhead``, ``connections``, ``outages``, ``disruptions``, and the arguments of
-      ``redelivered_since`` and ``busy_share``. A worker that connected earlier has a negative connection time.
+      ``times``, ``times_without_overhead``, ``connections``, ``scaling``, ``outages``, ``disruptions``, and the
+      arguments of ``redelivered_since`` and ``busy_share``. A worker that connected earlier has a negative connection
+      time.
 
     The last two origins differ if tasks were published before any worker had connected.
 
@@ -105,9 +107,11 @@ class RunFacts:
 
     @cached_property
     def start(self) -> float:
-        """The ledger's time at which there was first both a task and a connected worker."""
-        first_connection = next((event.time for event in self.ledger.events({Kind.CONNECTED})), 0.0)
-        return max(self.first_task or 0.0, first_connection)
+        """The ledger's time at which there was first both a task and a connected worker, or a task and a scaler."""
+        beginnings = [event.time for event in islice(self.ledger.events({Kind.CONNECTED}), 1)]
+        if (scaling := Scaling.from_about(self._about.get("scaling"))) is not None:
+            beginnings.append(scaling.began)
+        return max(self.first_task or 0.0, min(beginnings, default=0.0))
 
     @cached_property
     def attempts(self) -> list[Span]:
@@ -314,9 +318,19 @@ class RunFacts:
     @cached_property
     def reconnected(self) -> list[str]:
         """The names of the workers that had more than one connection during the run."""
+        if self.scaling is not None:
+            # A new worker takes over the name of one that has left.
+            return [name for name, times in self.connections.items() if times.has_reconnected]
         return [
             name for name, times in self.connections.items() if sum(end > 0 for _, end in times.connected) > 1
         ]
+
+    @cached_property
+    def scaling(self) -> Scaling | None:
+        """What the run's autoscaler saw and did, or None if it had none."""
+        if "scaling" not in self._about:
+            return None
+        return Scaling.from_about(self._about["scaling"], self.start)
 
     @cached_property
     def done_word(self) -> str:
@@ -386,13 +400,16 @@ class RunFacts:
 
     def busy_share(self, worker: str, begin: float, end: float) -> float:
         """Return how busy a worker's slots were in a run with these limits, while it was there and not paused."""
+        absent = 0.0
         if worker in self.connections and (periods := self.connections[worker].connected):
             begin = max(begin, periods[0][0])
             end = min(end, periods[-1][1])
+            absences = self.connections[worker].absences
+            absent = sum(max(0.0, min(back, end) - max(left, begin)) for left, back in absences)
         # A foreign worker counts as busy whenever it holds a task, even if it's paused.
         if (paused := self._paused_time(worker, begin, end)) and not self.records[worker].foreign:
             end -= paused
-        return min(1.0, max(0.0, self.busy_per_slot.get(worker, 0.0)) / max(end - begin, 1e-9))
+        return min(1.0, max(0.0, self.busy_per_slot.get(worker, 0.0)) / max(end - begin - absent, 1e-9))
 
     @property
     def spread(self) -> float:

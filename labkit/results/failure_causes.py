@@ -9,6 +9,7 @@ from labkit.base.words import plural, some
 from labkit.ledger import Kind, Outcome
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import capitalized, one_line, quoted, worker_names
+from labkit.results.scaling_causes import of_giving_up
 from labkit.results.strategy_result import Result
 from labkit.results.worker_activity import MAJORITY
 
@@ -27,7 +28,8 @@ def of_missing_tasks(results: Sequence[Result]) -> str:
     for result in results:
         enough = MAJORITY * result.missing
         facts = result.facts
-        if cause := _lost_with_workers(facts, enough) or _stranded(facts, enough) or _dropped(facts, enough):
+        cause = of_giving_up(facts) or _lost_with_workers(facts, enough)
+        if cause := cause or _stranded(facts, enough) or _dropped(facts, enough):
             causes.setdefault(cause, []).append(quoted(result.name))
     clauses = [f"with {some(names, 3)}, {cause}" for cause, names in causes.items()]
     return capitalized("; ".join(clauses[:MAX_EXPLAINED]))

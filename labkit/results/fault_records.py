@@ -12,6 +12,7 @@ from labkit.ledger import Kind, Ledger
 from labkit.ledger.connections import LIFECYCLE, connection_times
 from labkit.results.about_values import as_list, is_number
 from labkit.results.phrases import one_line
+from labkit.results.scaling import Scaling
 
 OUTAGE = "outage"  # the broker went down, in whatever way
 DISCONNECTION = "disconnection"  # all workers lost their connections, and the lab didn't cause it
@@ -63,9 +64,13 @@ def faults_of(ledger: Ledger, about: Mapping[str, Any]) -> list[FaultRecord]:
     ]
     kinds = {fault.kind for fault in faults}
     begin = ledger.first_task_time() or 0.0
+    scaling = Scaling.from_about(about.get("scaling"))
     if "crash" not in kinds:
         records = ledger.worker_records()
         for event in ledger.events({Kind.CRASHED}):
+            # A scale-down is part of the strategy.
+            if scaling is not None and scaling.removed(event.worker or "", event.time):
+                continue
             # A foreign worker only disconnects; nobody knows whether it crashed.
             if event.worker and event.time >= begin and not records[event.worker].foreign:
                 faults.append(FaultRecord("crash", one_line(event.worker), event.time - begin))

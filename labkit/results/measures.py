@@ -148,6 +148,15 @@ class Rate(Measure):
         return high - low <= self.noise * low
 
 
+@dataclass(frozen=True)
+class Bill(Measure):
+    """The time for which workers were running, shown as a number of worker-seconds."""
+
+    def text(self, result: Result) -> str:
+        seconds = self.value(result) * result.facts.conditions.speed_up
+        return f"{seconds:,.0f}" if seconds >= 10 else f"{seconds:.2g}"
+
+
 def task_measure(
     statistic: Statistic, quantity: Literal["wait", "finish"], group: Group | None = None
 ) -> Measure:
@@ -199,6 +208,14 @@ BURST_TIME = Measure(
     quantity="burst",
     without_overhead=lambda result: median(result.facts.times_without_overhead.bursts or result.bursts),
     of_times=lambda result, times: median(times.bursts),
+)
+# It doesn't decide who wins, because only the user knows what a second of waiting is worth.
+WORKER_SECONDS = Bill(
+    "the cost",
+    lambda result: result.worker_seconds,
+    "used {} worker-seconds",
+    TOTAL_TIME_NOISE,
+    heading="Worker-seconds",
 )
 WAIT_95 = task_measure("p95", "wait")
 FINISH_MEAN = task_measure("mean", "finish")

@@ -10,6 +10,7 @@ from typing import Any
 
 from labkit.base.words import plural
 from labkit.ledger.routing import DROPPING_SETTINGS
+from labkit.results import cost
 from labkit.results.facts import RunFacts
 from labkit.results.run import Run
 from labkit.results.task_measures import Waits
@@ -25,7 +26,7 @@ class Result:
     """The measurements for one strategy in a comparison.
 
     Times are in seconds on the clock, so multiply them by any speed-up to get the workload's own. The clock
-    starts once there is both a task and a connected worker.
+    starts once there is both a task and a connected worker, or a task and an autoscaler.
 
     All times come from the workers' own records. A wait includes any time in the worker's buffer, and ends with the
     first attempt. If your own program holds several tasks at a time, its waits are unknown, and the verdict uses the
@@ -49,7 +50,7 @@ class Result:
         redelivered: The number of deliveries that had the ``redelivered`` flag.
         done_twice: The number of tasks that were finished more than once.
         lost: The number of tasks that were lost.
-        workers: The number of workers.
+        workers: The number of workers. With an autoscaler, a worker and its later namesakes count as one.
         arrives: True if the tasks arrived over time instead of all at once.
         bursts: For each burst, the time from its first task until its last task finished.
         too_short: The number of tasks that were too short to time reliably.
@@ -106,7 +107,8 @@ class Result:
             arrives=any(task.delay for task in facts.tasks),
             bursts=facts.times.bursts,
         )
-        if not facts.conditions.speeds:
+        # The ideal times assume a fixed team.
+        if not facts.conditions.speeds or facts.scaling is not None:
             return result
         pace = facts.conditions.seconds_per_dot
         # A worker with a pace of its own counts as faster or slower.
@@ -139,8 +141,26 @@ class Result:
     def slots(self) -> int:
         """The number of tasks that all workers together could process at the same time."""
         conditions = self.facts.conditions
-        names = conditions.speeds or self.facts.workers
+        names = self.facts.workers if self.facts.scaling else conditions.speeds or self.facts.workers
         return self.workers + sum(conditions.slots_of(name) - 1 for name in names)
+
+    @property
+    def worker_seconds(self) -> float:
+        """The time for which workers were running during the run, busy or not, summed over all workers.
+
+        A worker that an autoscaler adds counts from the moment it is requested until it has exited.
+        """
+        return self.facts.once(cost.worker_seconds)
+
+    @property
+    def peak_workers(self) -> int:
+        """The largest number of workers that were running at the same time."""
+        return self.facts.once(cost.peak_workers)
+
+    @property
+    def interrupted(self) -> int:
+        """How many times a task was cut short because its worker was killed or crashed."""
+        return len(self.facts.once(cost.interruptions))
 
     @property
     def missing(self) -> int:

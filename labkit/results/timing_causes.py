@@ -32,6 +32,9 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> str:
     """Return why ``worse`` lost on this measure, without a period, or "" if no single cause stands out."""
     if not all(result.facts.waits_are_known and result.facts.attempts for result in (better, worse)):
         return ""
+    # These causes assume a fixed team. ``scaling_causes`` has the others.
+    if better.facts.scaling or worse.facts.scaling:
+        return ""
     if cause := routing_causes.of_difference(measure, better, worse):
         return cause
     enough = MAJORITY * (measure.value(worse) - measure.value(better))
@@ -63,6 +66,8 @@ def _smaller_team(measure: Measure, better: Result, worse: Result, enough: float
 
 def of_tie(results: Sequence[Result]) -> str:
     """Return why no strategy could do better than the others, or "" if the record doesn't show that."""
+    if any(result.facts.scaling for result in results):
+        return ""
     joined = [newcomer for result in results for newcomer in activity.newcomers(result.facts)[:1]]
     if len(joined) == len(results):
         low = min(newcomer.finished for newcomer in joined)

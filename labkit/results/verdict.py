@@ -8,7 +8,16 @@ from typing import NamedTuple
 
 from labkit.results.doubts import Doubt, incomparability, inconsistency, uncertainty, uneven_outage
 from labkit.results.focus import focus_of, groups_of
-from labkit.results.measures import DROPPED, DUPLICATES, Measure, group_measure, measures_of, tie_breakers_of
+from labkit.results.measures import (
+    DROPPED,
+    DUPLICATES,
+    TOTAL_TIME,
+    WORKER_SECONDS,
+    Measure,
+    group_measure,
+    measures_of,
+    tie_breakers_of,
+)
 from labkit.results.strategy_result import Result
 
 
@@ -102,6 +111,26 @@ class Verdict:
         for measure in self.all_measures:
             if len(measure.leaders(self.complete)) < len(self.complete):
                 return measure
+        return None
+
+    @property
+    def teams_differ(self) -> bool:
+        """True if the strategies had different numbers of workers, or a scaler, so that time says little about cost."""
+        is_scaled = any(result.facts.scaling is not None for result in self.results)
+        return is_scaled or len({result.workers for result in self.results}) > 1
+
+    @property
+    def cheaper_rival(self) -> tuple[Result, Result] | None:
+        """A leading result and the one with the fewest worker-seconds, if that one is cheaper by more than noise."""
+        if self.unfair or not self.complete or not self.teams_differ:
+            return None
+        leaders = self.winners or [min(self.complete, key=TOTAL_TIME.value)]
+        if self.trade_off is not None and self.trade_off.leader.complete:
+            leaders = [self.trade_off.leader, *leaders]
+        cheapest = min(self.complete, key=WORKER_SECONDS.value)
+        for leader in self.baseline_first(leaders):
+            if WORKER_SECONDS.seems_to_beat(cheapest, leader):
+                return leader, cheapest
         return None
 
     def baseline_first(self, results: Sequence[Result]) -> list[Result]:

@@ -9,12 +9,13 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import product
 
 from labkit.base.words import listed, plural
-from labkit.results import circumstances, failure_causes, timing_causes
+from labkit.results import circumstances, failure_causes, scaling_causes, timing_causes
 from labkit.results.chance import clear_lead, is_random, may_be_chance
 from labkit.results.circumstances import Audience, names
 from labkit.results.doubts import Doubt, time_without_broker
-from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, largest_cost
+from labkit.results.measures import DUPLICATES, TOTAL_TIME, WORKER_SECONDS, Count, Measure, largest_cost
 from labkit.results.phrases import SIMULATED, capitalized, quoted
+from labkit.results.scaling import NO_PROGRESS
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import TradeOff, Verdict
 
@@ -76,6 +77,10 @@ def _findings(verdict: Verdict) -> Iterator[str]:
     elif outage:
         yield f"{outage}. {next(outcomes)}"
     yield from outcomes
+    yield _cheaper_rival(verdict)
+    yield from map(scaling_causes.of_scaling, verdict.results)
+    if not outage:
+        yield from map(scaling_causes.of_missing_counts, verdict.results)
 
 
 def _outcomes(verdict: Verdict) -> Iterator[str]:
@@ -155,6 +160,8 @@ def _shedding(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
 def _shortfall(result: Result) -> str:
     """Return what became of the tasks that a strategy didn't finish."""
     tasks = plural(result.total, "task")
+    if result.facts.scaling is not None and result.facts.scaling.gave_up == NO_PROGRESS:
+        return f"kept removing busy workers, so {result.missing:,} of {tasks} never finished"
     if result.lost == result.missing:
         return f"{'dropped' if result.sheds_load else 'lost'} {result.lost:,} of {tasks}"
     if result.stranded == result.missing:
@@ -444,6 +451,20 @@ def _cost(verdict: Verdict, best: Result, reference: Result, stated: Measure | N
     return (
         f"Going from {quoted(reference.name)} to {quoted(best.name)} came at a cost: {cost.noun} rose from"
         f" {cost.text(reference)} to {cost.text(best)}"
+    )
+
+
+def _cheaper_rival(verdict: Verdict) -> str:
+    """Return the costs and the times of a leader and of a cheaper strategy; "" if there is no such pair."""
+    if (pair := verdict.cheaper_rival) is None:
+        return ""
+    leader, rival = pair
+    measure = verdict.advantage(leader, rival)
+    if measure is None or isinstance(measure, Count):
+        measure = TOTAL_TIME
+    return (
+        f"{quoted(rival.name)} was cheaper: it {WORKER_SECONDS.clause(rival)} and {measure.clause(rival)}, while"
+        f" {quoted(leader.name)} {WORKER_SECONDS.clause(leader)} and {measure.clause(leader)}"
     )
 
 

@@ -73,10 +73,14 @@ def used_by(strategy: Strategy, layout: Layout) -> Iterator[Used]:
     """Yield everything that the strategy, its workers and its queues use, including those that are added later."""
     layout = layout.grown or layout
     # The fields that a user's subclass adds can only act through its methods, whose answers are in the layout.
-    for field in fields(built_in_class(strategy)):
+    built_in = built_in_class(strategy)
+    for field in fields(built_in):
         value = getattr(strategy, field.name)
         if field.name not in WORKER_DEFAULTS and value != field.default:
-            yield used_setting(field.name, value)
+            own_row = f"{built_in.title}.{field.name}"
+            yield used_setting(own_row if own_row in table.SETTINGS else field.name, value)
+    if layout.is_scaled:
+        yield used_setting(table.AUTOSCALE, True)
     if layout.uses_hash_exchange:
         yield used_setting("hashing", "exchange")
     for (settings, queues), _ in groupby(

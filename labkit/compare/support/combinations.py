@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.layout import BrokerFeatures
+from labkit.compare.scaling.strategy import Autoscale
 from labkit.compare.strategy import TYPES, Strategy
 
 # Before 4.3, RabbitMQ checks consumer timeouts only once per minute, and doesn't support shorter ones.
@@ -39,6 +40,11 @@ class Consumer(NamedTuple):
     @property
     def is_single_active(self) -> bool:
         return bool(self.arguments.get("x-single-active-consumer"))
+
+    @property
+    def scaling_metric(self) -> str:
+        """What the strategy's scaler counts, or "" if it has none."""
+        return self.strategy.metric if isinstance(self.strategy, Autoscale) else ""
 
     def has(self, *arguments: str) -> bool:
         """Return True if the queue has any of these arguments."""
@@ -76,9 +82,28 @@ IMPOSSIBLE = (
         "sets x-dead-letter-routing-key without x-dead-letter-exchange, which RabbitMQ doesn't accept",
         'For the default exchange, set x-dead-letter-exchange to "".',
     ),
+    Combination(
+        lambda consumer: bool(consumer.scaling_metric) and consumer.worker.ack == "forgotten",
+        "combines autoscaling with ack=forgotten, so its tasks would return to the queue with every scale-down",
+        "Use ack=manual, or a fixed number of workers.",
+    ),
+    Combination(
+        lambda consumer: bool(consumer.scaling_metric) and consumer.is_single_active,
+        "combines autoscaling with a single active consumer, so the workers that it adds would get no tasks",
+        "Use only one of the two.",
+    ),
+    Combination(
+        lambda consumer: bool(consumer.scaling_metric) and consumer.worker.crash_in == 1,
+        "combines autoscaling with crash_in=1, so every replacement would crash in its first task too",
+        "Schedule a crash as a fault instead.",
+    ),
 )
 
 INEFFECTIVE = (
+    Combination(
+        lambda consumer: consumer.scaling_metric == "total" and consumer.worker.ack == "automatic",
+        "counts unacknowledged messages too, but there are none with automatic acknowledgement",
+    ),
     Combination(
         lambda consumer: consumer.worker.ack == "automatic" and consumer.worker.prefetch is not None,
         "has a prefetch count, which RabbitMQ ignores with automatic acknowledgement",
