@@ -227,7 +227,10 @@ def _caveats(verdict: Verdict) -> Iterator[str]:
     if not all(result.facts.waits_are_known for result in verdict.complete):
         yield "The lab can't tell how long tasks waited at a worker that held several, so waits weren't compared."
     if verdict.doubt is None and all(result.facts.head_start > NOISE_SECONDS for result in results):
-        yield "The times count from when the first worker connected, by which time tasks had already been arriving."
+        start = "the first worker connected"
+        if any(result.facts.scaling for result in results):
+            start += " or the scaler started"
+        yield f"The times count from when {start}, by which time tasks had already been arriving."
     measured = [result for result in results if not result.facts.conditions.simulated]
     short = max((result.too_short for result in measured), default=0)
     if short > MAX_SHORT_SHARE * results[0].total:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator
+from operator import attrgetter
 from typing import NamedTuple
 
 from labkit.ledger import Kind, Span
@@ -15,7 +16,10 @@ from labkit.ledger.connections import ConnectionTimes
 from labkit.results.facts import RunFacts
 
 # How an attempt ends if its worker doesn't get to finish it
-CUT_SHORT = ("crashed", "stopped", "unanswered")
+UNANSWERED = "unanswered"
+CUT_SHORT = ("crashed", "stopped", UNANSWERED)
+SAME_MOMENT = 0.01  # seconds
+EXIT_TIME = 0.25  # seconds that a program may take from its last answer until it has closed its connection
 
 
 class RunningPeriod(NamedTuple):
@@ -82,10 +86,35 @@ def peak_workers(facts: RunFacts) -> int:
 
 
 def interruptions(facts: RunFacts) -> list[Span]:
-    """Return the attempts that ended because their worker was killed or crashed."""
+    """Return the attempts that ended because their worker was killed, crashed or exited."""
     if facts.conditions.simulated:
         return []
-    return [attempt for attempt in facts.attempts if attempt.how in CUT_SHORT and attempt.lane is not None]
+    unfinished = [attempt for attempt in facts.attempts if attempt.how in CUT_SHORT]
+    attempts = [attempt for attempt in unfinished if attempt.how != UNANSWERED]
+    for worker in {attempt.worker for attempt in unfinished if attempt.how == UNANSWERED}:
+        attempts += _held_at_exit(facts, worker)
+    return sorted(attempts, key=attrgetter("ended", "started"))
+
+
+def _held_at_exit(facts: RunFacts, worker: str) -> Iterator[Span]:
+    """Yield the attempts that a worker whose work is hidden was probably in the middle of, each time it exited."""
+    own = [attempt for attempt in facts.attempts if attempt.worker == worker and attempt.lane is not None]
+    slots = facts.conditions.slots_of(worker)
+    for ending in facts.connections[worker].disconnects if worker in facts.connections else ():
+        held = [
+            attempt
+            for attempt in own
+            if attempt.how == UNANSWERED and abs(attempt.ended - ending.time) < SAME_MOMENT
+        ]
+        if ending.kind is Kind.STOPPED:
+            # A worker that leaves after its task may have received the next one, without starting on it.
+            answers = [attempt.ended for attempt in own if attempt.how != UNANSWERED]
+            last_answer = max((time for time in answers if time <= ending.time), default=-math.inf)
+            held = [
+                attempt for attempt in held if ending.time - max(attempt.started, last_answer) > EXIT_TIME
+            ]
+        if ending.kind is not Kind.DISCONNECTED:
+            yield from held[:slots]
 
 
 def scaler_interruptions(facts: RunFacts) -> list[Span]:

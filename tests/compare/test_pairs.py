@@ -50,6 +50,8 @@ SIMULATIONS_THAT_FAILED = [
 def test_every_setting_and_queue_argument_has_a_generated_value():
     generated = {"queues_for", *factors.RACE_FACTORS}  # that method comes with the factor "strategy"
     generated |= {f"{name}={value}" for name, values in factors.RACE_FACTORS.items() for value in values}
+    generated |= {"autoscale", "autoscale.interval", *factors.SCALING}
+    generated |= {f"metric={value}" for value in factors.SCALING["metric"]}
     built_in = {
         cls for cls in vars(catalog).values() if isinstance(cls, type) and issubclass(cls, catalog.Strategy)
     }

@@ -12,6 +12,7 @@ from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
 
 MAX_RACE_SECONDS = 21.5
+MAX_SCALED_RACE_SECONDS = 25  # a task has to outlast the API's delay and the scaler's timers
 MIN_RUN_SECONDS = 10
 MIN_WORK_SECONDS = 2.5  # of a worker that has its own queue
 MANY_TIMES = 3  # a strategy that is this many times as fast as the slowest one may be too short for the chart
@@ -29,6 +30,7 @@ BEST = {
     "join": {"prefetch 1"},
     "pool": {"multiplier 1 with acks_late"},
     "herd": {"shortest queue"},
+    "autoscale": {"total, prefetch 1"},
 }
 
 
@@ -37,7 +39,7 @@ BEST = {
 def test_a_scenario_is_short_enough_to_watch_and_long_enough_to_chart(name):
     plan = plan_comparison(scenario=name)
     assert plan.races
-    assert plan.seconds <= MAX_RACE_SECONDS
+    assert plan.seconds <= (MAX_SCALED_RACE_SECONDS if name == "autoscale" else MAX_RACE_SECONDS)
     charted = [entry.seconds for entry in plan.entries if entry.seconds * MANY_TIMES > plan.seconds + 0.1]
     assert len(charted) >= 2
     assert min(charted) >= MIN_RUN_SECONDS
@@ -90,6 +92,20 @@ def chart_problems(comparison):
     return problems
 
 
+def scaling_problems(comparison):
+    """Return the ways to get autoscaling wrong that the scenario didn't show."""
+    blind, wasteful, flapping, right = comparison
+    claims = {
+        "the first worker hides the backlog": blind.peak_workers == 1,
+        "five new workers get nothing": sorted(wasteful.tasks_per_worker.values()) == [0, 0, 0, 0, 0, 6],
+        "the idle workers cost money": wasteful.worker_seconds > 2 * blind.worker_seconds,
+        "busy workers are killed again and again": flapping.interrupted > 1,
+        "nothing else is interrupted": not (blind.interrupted or wasteful.interrupted or right.interrupted),
+        "a scale-down isn't a fault": not any(result.facts.faults for result in comparison),
+    }
+    return [f"It isn't true that {claim}." for claim, is_true in claims.items() if not is_true]
+
+
 def most_work(result):
     """Return the cost of all the tasks that the busiest worker finished."""
     ledger = result.run.ledger
@@ -130,4 +146,5 @@ def test_a_race_has_the_expected_verdict_and_shows_every_worker_s_load(name, lab
     # After 3 s, all four workers acknowledge at once, and their order decides who gets the last two long tasks.
     if name == "uneven" and most_work(comparison["prefetch 4"]) <= most_work(comparison["prefetch 1"]):
         best = best | {"prefetch 4"}
-    check_race(comparison, best, chart_problems(comparison))
+    problems = scaling_problems(comparison) if name == "autoscale" else []
+    check_race(comparison, best, [*problems, *chart_problems(comparison)])

@@ -13,10 +13,16 @@ from hypothesis import strategies as st
 from labkit import Strategy, tasks
 from labkit.clients import Retries
 from labkit.clients.worker_settings import WorkerSettings, options
-from labkit.compare import STRATEGIES, Fault, plan_comparison, simulate, study
+from labkit.compare import Fault, plan_comparison, simulate, study
 from labkit.compare import support_table as table
 from labkit.compare.own_command import UNSEEN_STARTS, command_words, early_acks, mismatches
-from labkit.compare.strategy import UndefinedStrategy, _label_part, built_in_class, with_settings
+from labkit.compare.strategy import (
+    UndefinedStrategy,
+    _label_part,
+    built_in_class,
+    named_strategies,
+    with_settings,
+)
 from labkit.compare.worker_pool import check_plan
 from labkit.errors import UsageError
 from labkit.ledger import Span
@@ -39,9 +45,10 @@ def warnings_of(strategy, kind="threads", command="", workload=(1, 2), **argumen
 
 
 def test_every_setting_has_a_row_and_every_row_a_setting():
-    classes = {WorkerSettings, *map(built_in_class, STRATEGIES.values())}
+    classes = {WorkerSettings, *map(built_in_class, named_strategies().values())}
     names = {field.name for owner in classes for field in fields(owner)}
-    assert {name.partition("=")[0] for name in table.SETTINGS} == {*names, "latency", table.SEVERAL_QUEUES}
+    rows = {name.partition("=")[0].rpartition(".")[2] for name in table.SETTINGS}
+    assert rows == {*names, "latency", table.SEVERAL_QUEUES, table.AUTOSCALE}
 
 
 def test_a_process_has_an_option_for_every_setting_that_the_table_promises():
@@ -52,10 +59,12 @@ def test_a_process_has_an_option_for_every_setting_that_the_table_promises():
     assert promised - {"dead_letters"} == {field.name for field in options()}
 
 
-@pytest.mark.parametrize("name", ["two-choices", "reserved-workers", "queue-per-worker", "polling"])
+@pytest.mark.parametrize(
+    "name", ["two-choices", "reserved-workers", "queue-per-worker", "polling", "autoscale"]
+)
 def test_every_setting_changes_the_label_and_the_pika_code(name):
-    usual = STRATEGIES[name]
-    examples = {"prefetch": "7", "hashing": "producer", "reserved_for": "video"}
+    usual = Strategy.named(name)
+    examples = {"prefetch": "7", "hashing": "producer", "reserved_for": "video", "metric": "ready"}
     for field in fields(usual):
         if name == "two-choices" or field not in fields(Strategy):
             changed = Strategy.parse(

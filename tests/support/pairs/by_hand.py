@@ -21,7 +21,7 @@ def run_by_hand(lab, recipe, tasks, *, timeout, routes=None):
         lab.tap(loads=False)
     for queue in [*recipe.queues(), *recipe.extra_queues()]:
         lab.queue(queue, type=case.get("queue_type", "classic"), arguments=_queue_arguments(recipe, queue))
-    team = [_worker_settings(recipe, worker) for worker in range(len(recipe.speeds()))]
+    team = [worker_settings(recipe, worker) for worker in range(len(recipe.speeds()))]
     for retries in {settings["retries"] for settings in team if "retries" in settings}:
         lab.retries(retries.queue, delays=retries.delays, limit=retries.limit)
     with lab.channel() as channel:
@@ -60,7 +60,7 @@ def _message_priority(recipe, task):
     return task.priority if recipe.strategy == "priority-queue" else None
 
 
-def _worker_settings(recipe, worker):
+def worker_settings(recipe, worker):
     case = recipe.case
     speeds = recipe.speeds()
     settings = {"speed": speeds[worker], "seconds_per_dot": recipe.dot}

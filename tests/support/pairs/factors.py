@@ -106,6 +106,17 @@ MODEL_FACTORS = {
     **QUEUE_ARGUMENTS,
 }
 RACE_FACTORS = {**MODEL_FACTORS, "worker_kind": ("threads", "processes", "command"), "speed_up": (4,)}
+# A scaler's course can't be repeated by hand, so ``scaling.py`` combines these with the others. Times are in seconds.
+SCALING = {
+    "min_workers": (0, 0, 1, 2),
+    "max_workers": (2, 3, 5),
+    "target": (0.5, 1, 1, 3),
+    "metric": ("ready", "total"),
+    "interval": (0.1, 0.7),
+    "startup": (0, 0.6),
+    "cooldown": (0, 0.4, 2.5),
+    "grace": (0, 0.3, 30),
+}
 
 # The built-in strategy that has each of these fields
 OWNERS = {

@@ -28,6 +28,7 @@ BASES = {
     "shared queues": ByKey(prefetch=1),
     "dedicated queues": Dedicated(prefetch=1),
     "choose_queue": LeastLoaded(prefetch=1),
+    "autoscale": Strategy.named("autoscale"),
     **{name: STRATEGIES[name] for name in factors.BUILT_IN},
 }
 

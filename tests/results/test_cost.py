@@ -1,0 +1,177 @@
+"""What a run cost, and what a verdict says about cost and about a scaler, for runs whose times are exact."""
+
+import math
+import re
+from itertools import pairwise
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from support.simulated_runs import fault, scripted, simulated, workload
+
+from labkit.compare import simulate
+from labkit.ledger import Kind
+from labkit.results import Comparison, scaling_causes
+from labkit.results.scaling import Reading, Scaling, Shift
+
+pytestmark = pytest.mark.quick
+
+
+def costs(result):
+    return result.worker_seconds, result.peak_workers, result.interrupted
+
+
+def numbers(sentence):
+    """Return the numbers in a sentence, apart from those in names."""
+    return [float(number) for number in re.findall(r"(?<![-\d.])\d+(?:\.\d+)?", sentence)]
+
+
+def scaled(tasks, attempts, events, shifts, readings=(), *, late=None, metric="total"):
+    record = Scaling(0.0, tuple(Reading(*row) for row in readings), tuple(Shift(*row) for row in shifts))
+    strategy = {"metric": metric, "max_workers": 3}
+    return scripted(
+        "scaled", tasks, attempts, events, late=late, scaling=record.to_about(), strategy=strategy
+    )
+
+
+def flapping():
+    """The scaler kills worker-2 in task 2 twice, and worker-1 ends up processing it."""
+    attempts = [
+        (1, "worker-1", 0, 0, 10),
+        (2, "worker-2", 2, 2, 4, ()),
+        (2, "worker-2", 7, 7, 9, ()),
+        (2, "worker-1", 10, 10, 20),
+    ]
+    events = [
+        (4, Kind.CRASHED, None, "worker-2"),
+        (6.99, Kind.CONNECTED, None, "worker-2"),
+        (9, Kind.CRASHED, None, "worker-2"),
+    ]
+    shifts = [("worker-1", 0), ("worker-2", 1, 3.5, 4, True), ("worker-2", 6, 8.5, 9, True)]
+    return scaled(workload(10, 10), attempts, events, shifts, late={"worker-2": 2})
+
+
+def hoarding(metric, shifts=(), events=(), late=None):
+    """worker-1 gets all three tasks at once."""
+    attempts = [(number, "worker-1", 0, 4 * number - 4, 4 * number) for number in (1, 2, 3)]
+    readings = [(1, 0, 3, 1 + len(shifts)), (5, 0, 2, 1 + len(shifts)), (9, 0, 1, 1)]
+    return scaled(
+        workload(4, 4, 4), attempts, events, [("worker-1", 0), *shifts], readings, late=late, metric=metric
+    )
+
+
+# --- the measures ----------------------------------------------------------------------------
+
+
+def test_a_fixed_team_is_paid_until_the_last_task_finishes():
+    assert costs(simulated("a", workload(5, 1), 3)) == (15, 3, 0)
+    (modeled,) = simulate(["prefetch"], [5, 1], 3, seconds_per_dot=1, overhead=0)
+    assert costs(modeled) == (15, 3, 0)
+
+
+def test_a_worker_is_paid_from_joining_until_it_crashes_and_while_it_reconnects():
+    attempts = [(1, "Ada", 0, 0, 2, ()), (1, "Ben", 3, 3, 10)]
+    events = [
+        (2, Kind.CRASHED, None, "Ada"),
+        (5, Kind.DISCONNECTED, None, "Cy"),
+        (8, Kind.CONNECTED, None, "Cy"),
+    ]
+    result = scripted(
+        "a", workload(7), attempts, events, late={"Ben": 3, "Cy": 4}, faults=[fault("crash", "Ada")]
+    )
+    assert costs(result) == (2 + 7 + 6, 2, 1)
+
+
+def test_a_scaled_worker_is_paid_for_its_startup_but_is_idle_only_while_it_runs():
+    result = flapping()
+    assert costs(result) == (20 + 3 + 3, 2, 2)
+    assert result.facts.busy_shares["worker-2"] == pytest.approx(1, abs=0.01)
+    assert not result.facts.faults and not result.facts.reconnected
+
+
+def test_the_clock_of_a_scaled_run_starts_before_its_first_worker():
+    result = scaled(workload(1), [(1, "worker-1", 3, 3, 4)], [], [("worker-1", 2)], late={"worker-1": 3})
+    assert (result.makespan, result.waiting_median, result.worker_seconds) == (4, 3, 2)
+
+
+@given(st.lists(st.lists(st.integers(0, 15), unique=True, min_size=1, max_size=6).map(sorted), max_size=4))
+def test_the_cost_agrees_with_a_head_count_in_every_second(boundaries):
+    shifts = [("worker-1", 0, math.inf, math.inf)]
+    for number, times in enumerate(boundaries, 2):
+        shifts += [(f"worker-{number}", begin, end, end) for begin, end in pairwise([*times, math.inf])][::2]
+    result = scaled(workload(12), [(1, "worker-1", 0, 0, 12)], [], shifts)
+    heads = [sum(begin <= second < end for _, begin, _, end in shifts) for second in range(12)]
+    assert costs(result) == (sum(heads), max(heads), 0)
+
+
+def test_the_table_the_csv_and_the_dataframe_have_the_same_costs(tmp_path):
+    comparison = Comparison((flapping(), simulated("fixed", workload(10, 10), 3)))
+    expected = [(26, 2, 2), (30, 3, 0)]
+    rows = {row.heading: row.values for row in comparison.rows}
+    assert (
+        list(zip(rows["Worker-seconds"], rows["Peak workers"], rows["Interrupted"], strict=True)) == expected
+    )
+    frame = comparison.to_dataframe()[["worker_seconds", "peak_workers", "interrupted"]]
+    assert list(frame.itertuples(index=False, name=None)) == expected
+    lines = comparison.to_csv(tmp_path / "table.csv").read_text("utf-8").splitlines()
+    assert [tuple(map(float, line.split(",")[-3:])) for line in lines[1:]] == expected
+
+
+@pytest.mark.parametrize(
+    "damage", [None, 3, [], {"began": "x"}, {"began": 0, "shifts": [1, {}], "readings": 2}]
+)
+def test_a_damaged_record_is_no_reason_to_fail(damage):
+    result = scripted("a", workload(1), [(1, "Ada", 0, 0, 1)], scaling=damage)
+    assert Comparison((result,)).table()
+    assert result.makespan == 1
+
+
+# --- the verdict -----------------------------------------------------------------------------
+
+
+@given(st.lists(st.sampled_from([10, 20, 70]), min_size=1, max_size=8), st.integers(1, 5), st.integers(1, 5))
+def test_the_verdict_has_both_numbers_exactly_if_the_loser_is_cheaper(seconds, first, second):
+    tasks = workload(*seconds)
+    comparison = Comparison((simulated("a", tasks, first), simulated("b", tasks, second)))
+    times = [result.makespan for result in comparison]
+    bills = [times[0] * first, times[1] * second]
+    cheap = bills.index(min(bills))
+    sentences = re.findall(r"“([ab])” was cheaper: (.*?\D)\. ", comparison.text)
+    is_trade = max(bills) > 1.05 * min(bills) and times[cheap] >= times[1 - cheap]
+    assert [name for name, _ in sentences] == (["ab"[cheap]] if is_trade else [])
+    for _, sentence in sentences:
+        assert re.findall(r"(\d+) worker-seconds", sentence) == [f"{bill:.0f}" for bill in sorted(bills)]
+        for result in comparison:
+            assert times[0] == times[1] or f"took {result.facts.time_text(result.makespan)}" in sentence
+
+
+def test_scale_downs_leave_the_runs_comparable():
+    comparison = Comparison((flapping(), simulated("fixed", workload(10, 10), 3)))
+    assert [result.name for result in comparison.winners] == ["fixed"]
+    assert comparison.focus == "time"
+    assert [result.name for result in comparison.verdict.cheaper_rival] == ["fixed", "scaled"]
+
+
+def test_the_verdict_counts_the_interruptions_and_the_work_that_they_wasted():
+    sentence = scaling_causes.of_scaling(flapping())
+    assert numbers(sentence) == [1, 2, 4]
+    assert sentence in Comparison((flapping(),)).text
+
+
+def test_a_backlog_is_hidden_only_from_a_scaler_that_counts_ready_messages():
+    assert numbers(scaling_causes.of_scaling(hoarding("ready"))) == [7]
+    assert not scaling_causes.of_scaling(hoarding("total"))
+
+
+@pytest.mark.parametrize(("connected", "expected"), [(2, [1]), (7, [])])
+def test_a_new_worker_counts_as_unused_only_if_tasks_waited_elsewhere(connected, expected):
+    events = [(11, Kind.STOPPED, None, "worker-2")]
+    result = hoarding("total", [("worker-2", 1, 11, 11)], events, {"worker-2": connected})
+    assert numbers(scaling_causes.of_scaling(result)) == expected
+
+
+def test_the_verdict_says_how_long_the_api_was_missing():
+    readings = [(0, 0, 0, 1), (2, None, None, 1), (5, 0, 1, 1), (8, None, None, 1)]
+    result = scaled(workload(9), [(1, "worker-1", 0, 0, 9)], [], [("worker-1", 0)], readings)
+    assert numbers(scaling_causes.of_missing_counts(result)) == [4]
+    assert scaling_causes.of_missing_counts(result) in Comparison((result,)).text
