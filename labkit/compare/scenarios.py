@@ -195,11 +195,12 @@ def _celery(name: str, *, multiplier: int, acks_late: bool = False) -> Strategy:
 
 
 def _scaled(name: str, metric: str, prefetch: int | None) -> Strategy:
-    return Strategy.named("autoscale", name=name, metric=metric, prefetch=prefetch, grace=0.5)
+    return Strategy.named("autoscale", name=name, metric=metric, prefetch=prefetch, max_workers=5, grace=0.5)
 
 
 def _small_batch() -> list[Task]:
     # One worker needs 24 s for all of them, and a task outlasts the API's delay, the cooldown and the grace period.
+    # With more tasks than workers, a scaler that counts them all removes only workers that have finished.
     return [_task(4.0, key=_account(number)) for number in range(6)]
 
 
@@ -312,7 +313,7 @@ SCENARIOS: dict[str, Scenario] = {
             "autoscale",
             "Autoscaling by queue length",
             "Should a scaler count only the ready messages, or the total? Does the prefetch count matter?",
-            "A scaler runs 1 to 6 workers for a backlog of 6 tasks of 4 s each. A removed worker gets 0.5 s to finish.",
+            "A scaler runs 1 to 5 workers for a backlog of 6 tasks of 4 s each. A removed worker gets 0.5 s to finish.",
             _small_batch,
             (
                 _scaled("ready, no prefetch limit", "ready", None),

@@ -178,7 +178,13 @@ class Experiment:
                     own["ledger"] = self.ledger
                 route = self._parameters(name, latency, polled_queue, parameters)
                 started.append(Worker(route, queues, **own))
-            self._start_workers(started, queues[0], timeout)
+            if self.supervisor is not None and self.supervisor.may_add_workers():
+                # It waits for them itself, so that a worker doesn't hold up those that are due at the same time.
+                self.workers.extend(started)
+                for worker in started:
+                    worker.start()
+            else:
+                self._start_workers(started, queues[0], timeout)
             for worker in started:
                 worker.ledger.routing.roster.amend(worker.name, latency=latency)
         return started

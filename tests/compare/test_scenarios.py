@@ -97,7 +97,7 @@ def scaling_problems(comparison):
     blind, wasteful, flapping, right = comparison
     claims = {
         "the first worker hides the backlog": blind.peak_workers == 1,
-        "five new workers get nothing": sorted(wasteful.tasks_per_worker.values()) == [0, 0, 0, 0, 0, 6],
+        "four new workers get nothing": sorted(wasteful.tasks_per_worker.values()) == [0, 0, 0, 0, 6],
         "the idle workers cost money": wasteful.worker_seconds > 2 * blind.worker_seconds,
         "busy workers are killed again and again": flapping.interrupted > 1,
         "nothing else is interrupted": not (blind.interrupted or wasteful.interrupted or right.interrupted),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable
 from contextlib import closing
 
@@ -92,14 +91,12 @@ class Scaler:
         return [] if refusal is None else [f"at least one new worker couldn't start. {refusal.what}"]
 
     def _run(self) -> None:
-        interval = self._strategy.interval
-        began = time.monotonic()
         try:
             with closing(self._management.copy()) as management:
                 while not (self._gave_up or self._team.error):
                     if self._has_work_left():
                         self._step(management)
-                    if self._stopped.wait(interval - (time.monotonic() - began) % interval):
+                    if self._stopped.wait(self._strategy.interval):
                         return
         except BaseException as error:
             # The lane raises it.

@@ -133,11 +133,20 @@ class Autoscale(Strategy):
         note = f"With {quoted(self.label)}, every worker has speed 1, whatever the comparison's speeds are."
         return replace(layout, notes=(*layout.notes, note))
 
+    @property
+    def label(self) -> str:
+        # Sentences shorten a long label, and could then lose the setting in which two scalers differ.
+        return super().label.replace(f"{self.title}, {self._range}", f"{self.title} {self._range}", 1)
+
+    @property
+    def _range(self) -> str:
+        return f"{self.min_workers:,} to {self.max_workers:,}"
+
     def _own_label_parts(self) -> list[str]:
         changed = self._changed_settings()
         parts = []
         if "min_workers" in changed or "max_workers" in changed:
-            parts.append(f"{self.min_workers:,} to {plural(self.max_workers, 'worker')}")
+            parts.append(self._range)
         if "metric" in changed:
             parts.append("ready only")
         if "target" in changed:

@@ -37,7 +37,7 @@ class ScaledTeam:
     """Workers that take turns using the same ``names``, one for each of ``max_workers``.
 
     A worker keeps its name until it has exited, so the team never exceeds that limit. ``start_worker`` starts the
-    worker with that index, and returns once it has subscribed.
+    worker with that index, and returns once it has subscribed or, for a thread, once it has begun to connect.
 
     Attributes:
         refusal: Why the broker last kept a worker from starting, if it ever did.
@@ -113,7 +113,9 @@ class ScaledTeam:
             is_running = is_running or self._start(member, previous)
             member.had_its_turn.set()
             if is_running:
-                self._remove_when_dismissed(member, self._worker_named(member.name))
+                worker = self._worker_named(member.name)
+                if self._connects(member, worker):
+                    self._remove_when_dismissed(member, worker)
         except BaseException as error:
             # The lane raises it.
             self.error = self.error or error
@@ -129,7 +131,7 @@ class ScaledTeam:
         """Start the worker after its startup time, and return True if it's running."""
         if member.should_leave.wait(self._strategy.startup):
             return False
-        # One at a time, so that RabbitMQ serves the workers in the order in which they were requested.
+        # One at a time, because a lab can't start several at once.
         if previous is not None:
             previous.had_its_turn.wait()
         if member.should_leave.is_set():
@@ -142,6 +144,18 @@ class ScaledTeam:
             logger.debug("%s couldn't start", member.name, exc_info=True)
             self.refusal = error
             return False
+        return True
+
+    def _connects(self, member: _Member, worker: FaultTarget) -> bool:
+        """Wait for a thread to subscribe. If the broker doesn't let it, stop it and return False."""
+        thread = worker.thread
+        while thread is not None and not (
+            thread.subscribed.wait(WATCH_INTERVAL) or member.should_leave.is_set()
+        ):
+            if thread.error is not None or thread.has_ended:
+                self.refusal = thread.error or self.refusal
+                thread.stop()
+                return False
         return True
 
     def _worker_named(self, name: str) -> FaultTarget:
