@@ -9,6 +9,7 @@ from random import Random
 from labkit import tasks
 from labkit.bench.results import Measure, Section
 from labkit.compare import SCENARIOS, STRATEGIES, Result, Scenario, Strategy, simulate
+from labkit.compare.scaling.strategy import Autoscale
 from labkit.lab import Lab
 from labkit.results.measures import TOTAL_TIME, WAIT_95, task_measure
 
@@ -20,8 +21,7 @@ MEASURES = (TOTAL_TIME, task_measure("median", "wait"), WAIT_95)
 
 def measure(lab: Lab, scale: float, rounds: int) -> Section:
     """Return the largest error for each scenario and strategy, as a multiple of the tolerance."""
-    scenarios = [scenario for scenario in SCENARIOS.values() if not scenario.faults and not scenario.latency]
-    scenarios = [scenario for scenario in scenarios if not any(map(_chooses_queues, scenario.strategies))]
+    scenarios = built_in_scenarios()
     scenarios += map(random_scenario, range(1, RANDOM_WORKLOADS + 1))
     section = Section(
         note="Each number is the largest error in the total time, the median wait and the p95 wait. The tolerance is"
@@ -30,6 +30,17 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     for scenario in scenarios[:: round(1 / scale)]:
         section.found += _errors(lab, scenario)
     return section
+
+
+def built_in_scenarios() -> list[Scenario]:
+    """Return the scenarios in which the model can be compared with a single run on the broker."""
+    scenarios = []
+    for scenario in SCENARIOS.values():
+        is_scaled = any(isinstance(strategy, Autoscale) for strategy in scenario.strategies)
+        chooses_queues = any(map(_chooses_queues, scenario.strategies))
+        if not (scenario.faults or scenario.latency or is_scaled or chooses_queues):
+            scenarios.append(scenario)
+    return scenarios
 
 
 def _errors(lab: Lab, scenario: Scenario) -> Iterator[Measure]:

@@ -26,7 +26,7 @@ from labkit.bench import (
 from labkit.bench.costs import Setting, Workers
 from labkit.bench.results import Timing
 from labkit.commands import cli
-from labkit.compare import STRATEGIES, Strategy, simulate
+from labkit.compare import STRATEGIES, Strategy, plan_comparison, simulate
 from labkit.errors import LabError, UsageError
 from labkit.tasks import WORKLOADS
 
@@ -313,3 +313,10 @@ def test_the_random_workloads_cover_every_strategy_pools_and_polling():
     slow, fast = simulate(["round-robin", "prefetch"], scenario="uneven")
     assert model_accuracy.largest_error(fast, fast)[0] == 0
     assert model_accuracy.largest_error(slow, fast)[0] == pytest.approx(10, abs=0.1)
+
+
+def test_the_model_can_simulate_every_scenario_that_it_is_measured_on():
+    scenarios = model_accuracy.built_in_scenarios()
+    assert len(scenarios) >= 5
+    for scenario in scenarios:
+        plan_comparison(scenario=scenario, simulated=True).check_model()

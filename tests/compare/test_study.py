@@ -247,6 +247,7 @@ def test_a_scenario_s_focus_decides(scenario, column, winner):
         ({"vary": {"latency": range(201)}}, "vary"),
         ({"vary": "count=900000,950000", "seeds": 1000}, "vary"),
         ({"seeds": 0}, "seeds"),
+        ({"scenario": "autoscale", "vary": "grace=1,2"}, "strategies"),
     ],
 )
 def test_an_invalid_or_oversized_study_is_refused_before_anything_is_simulated(settings, field, monkeypatch):

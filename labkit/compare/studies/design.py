@@ -16,6 +16,7 @@ from labkit.compare.description import describe
 from labkit.compare.feasibility import with_true_label
 from labkit.compare.model import refusals
 from labkit.compare.model.dispatch import OVERHEAD
+from labkit.compare.scaling.strategy import Autoscale
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import STRATEGIES, Strategy, checked_strategies
 from labkit.compare.studies import varied
@@ -336,6 +337,12 @@ def design_study(
         if strategy.command:
             raise strategy.impossible(
                 "runs your own command, which a study can't do", do="Race it with compare instead."
+            )
+        # A study ranks strategies by time alone, and its utilization and warm-up assume a fixed team.
+        if isinstance(strategy, Autoscale):
+            raise strategy.impossible(
+                "uses autoscaling, but a study of several values or seeds needs a fixed number of workers",
+                do="Race it with compare instead. To try several values of a setting, add a strategy for each.",
             )
     team = tuple(planning.checked_team(workers, speeds, defaults.speeds))
     pace = checks.number(

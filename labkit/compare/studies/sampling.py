@@ -83,7 +83,9 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
             ideals[capacity] = schedule.greedy(), schedule.lower_bound()
         times = _times(workload.arrivals, replayed.started, replayed.finished, groups)
         trend = _trend(workload.arrivals, replayed.started - workload.arrivals)
-        samples.append({**_totals(replayed, slots, *ideals[capacity]), **times, **trend})
+        samples.append(
+            {**_totals(replayed, slots, *ideals[capacity]), **times, **_cost(replayed, team), **trend}
+        )
     return samples or samples_of(Comparison(tuple(results)), setup.warm_up)
 
 
@@ -126,6 +128,15 @@ def _totals(replayed: Replayed, slots: Sequence[int], greedy: float, bound: floa
         "throughput_tasks_per_second": count / total,
         "out_of_order": math.nan,
         **dict.fromkeys(NEVER_IN_THE_MODEL, 0.0),
+    }
+
+
+def _cost(replayed: Replayed, team: Sequence[float]) -> Sample:
+    """Return what the whole run cost. In the model, every worker runs from the start until the last task is done."""
+    return {
+        "worker_seconds": len(team) * float(replayed.finished.max()),
+        "peak_workers": len(team),
+        "interrupted": 0.0,
     }
 
 

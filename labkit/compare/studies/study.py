@@ -185,7 +185,7 @@ def study(
         on_progress: Called beforehand with any warnings about settings, and a time estimate if every point is raced.
 
     Raises:
-        UsageError: A setting is invalid, the study is too large, or it needs a ``lab``.
+        UsageError: A setting is invalid, a strategy uses autoscaling, the study is too large, or it needs a ``lab``.
 
     Example:
         >>> from labkit.compare import study
