@@ -3,6 +3,7 @@
 examples:
   labkit compare --scenario flood
   labkit compare --strategy prefetch=2 --strategy polling,interval=1
+  labkit compare --strategy prefetch --strategy autoscale,max_workers=4
   labkit compare --workload 5,1,5,1 --fault crash:worker-1@0.3
   labkit compare --workload jobs.csv --workers 8 --save results
   labkit compare --workers 4 --vary utilization=0.5,0.7,0.9
@@ -21,6 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labkit.base.progress import say, waiting
+from labkit.base.words import listed
 from labkit.commands import arguments, compare_own_worker, compare_study, long_comparison
 from labkit.commands.compare_output import (
     print_catalog,
@@ -136,8 +138,9 @@ def run(args: argparse.Namespace) -> int:
     with blaming_arguments():
         if args.simulate:
             long_comparison.refuse_race_options(args)
-        _refuse_unused_options(args)
         settings = settings_of(args)
+        _refuse_options_for_scaling(args, settings)
+        _refuse_unused_options(args)
         if args.worker_command is not None or any(compare_own_worker.commands_of(args, settings)):
             compare_own_worker.refuse_options(args)
     if args.vary or args.seeds:
@@ -147,6 +150,23 @@ def run(args: argparse.Namespace) -> int:
     else:
         _race_or_simulate(args, settings)
     return 0
+
+
+def _refuse_options_for_scaling(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
+    """Raise UsageError if a strategy uses autoscaling, and options for the model or for curves are given."""
+    from labkit.compare.planning import defaults_of
+    from labkit.compare.scaling.strategy import Autoscale
+
+    names = ("simulate", "overhead", "vary", "seeds", "measure")
+    options = [f"--{name}" for name in names if getattr(args, name)]
+    for strategy in settings.get("strategies") or defaults_of(args.scenario).strategies:
+        if options and isinstance(strategy, Autoscale):
+            do = f"Leave out {listed(options)} to race it on the broker."
+            if args.vary:
+                do += " To try several values, add a strategy for each, such as --strategy autoscale,grace=5."
+            raise strategy.impossible(
+                f"uses autoscaling, which can't be combined with {listed(options, 'or')}", do=do
+            )
 
 
 def _refuse_unused_options(args: argparse.Namespace) -> None:

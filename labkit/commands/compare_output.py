@@ -60,10 +60,11 @@ def print_saved(paths: Sequence[Path], *, details: bool = False, say: Callable[[
 
 def print_catalog() -> None:
     """Print the strategies and scenarios, including those of the course."""
-    from labkit.compare import SCENARIOS, STRATEGIES
+    from labkit.compare import SCENARIOS
+    from labkit.compare.strategy import named_strategies
 
     say("Strategies (--strategy NAME):")
-    _print_entries({name: strategy.summary for name, strategy in STRATEGIES.items()})
+    _print_entries({name: strategy.summary for name, strategy in named_strategies().items()})
     say("\nScenarios (--scenario NAME):")
     _print_entries(
         {name: f"{scenario.title}: {scenario.description}" for name, scenario in SCENARIOS.items()}
@@ -79,12 +80,14 @@ def _print_entries(summaries: Mapping[str, str]) -> None:
 def print_code(args: argparse.Namespace) -> None:
     """Print the pika code of the strategies, with everything else as comments, so that the output is valid Python."""
     from labkit.commands.strategy_option import parse_strategies
-    from labkit.compare import STRATEGIES
     from labkit.compare.scenarios import scenario_of
+    from labkit.compare.strategy import named_strategies
 
     strategies = parse_strategies(filter(None, [args.code, *(args.strategy or ())]))
     if not strategies:
-        strategies = list(scenario_of(args.scenario).strategies if args.scenario else STRATEGIES.values())
+        strategies = list(
+            scenario_of(args.scenario).strategies if args.scenario else named_strategies().values()
+        )
     listings = []
     for strategy in strategies:
         heading = f"{strategy.label}: {strategy.summary}" if strategy.summary else strategy.label

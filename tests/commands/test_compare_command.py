@@ -102,7 +102,7 @@ def test_options_that_are_not_given_leave_the_scenario_as_it_is(planned, name):
     plan, printed = planned("--scenario", name)
     assert plan.strategies == list(scenario.strategies)
     assert (plan.latency, plan.faults, plan.focus) == (scenario.latency, scenario.faults, scenario.focus)
-    assert plan.entries[0].speeds == scenario.speeds
+    assert list(plan.entries[0].speeds) == scenario.strategies[0].team(scenario.speeds)
     assert f"{scenario.title}: {scenario.description}" in printed
 
 
@@ -182,17 +182,15 @@ def test_tasks_of_many_hours_can_be_sped_up(planned, tmp_path):
 
 def test_the_list_has_every_strategy_and_scenario_and_needs_no_broker(capsys):
     assert labkit_here("compare", "--list") == 0
-    lines = dict(
-        line.split(None, 1) for line in capsys.readouterr().out.splitlines() if line.startswith("  ")
-    )
-    assert list(lines) == [*STRATEGIES, *SCENARIOS]
-    assert all(lines[name] == strategy.summary for name, strategy in STRATEGIES.items())
+    lines = [line.split(None, 1) for line in capsys.readouterr().out.splitlines() if line.startswith("  ")]
+    assert [name for name, _ in lines] == [*STRATEGIES, "autoscale", *SCENARIOS]
+    assert all([name, strategy.summary] in lines for name, strategy in STRATEGIES.items())
 
 
 @pytest.mark.parametrize(
     ("options", "strategies"),
     [
-        (["--code"], list(STRATEGIES.values())),
+        (["--code"], [*STRATEGIES.values(), compare.Strategy.named("autoscale")]),
         (["--code", "prefetch=7"], [compare.Strategy(prefetch=7)]),
         (["--code", "--strategy", "polling"], [STRATEGIES["polling"]]),
         (["--code", "--scenario", "flood"], SCENARIOS["flood"].strategies),

@@ -24,7 +24,7 @@ def shown_rows(comparison, printed):
     return {row.heading for row in comparison.rows if f"\n{row.heading}  " in printed}
 
 
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("name", [name for name in SCENARIOS if name != "autoscale"])
 def test_two_strategies_fit_on_a_screen_with_the_rows_that_decide(name, capsys):
     scenario = replace(SCENARIOS[name], faults=())
     for pair in combinations(simulate(scenario=scenario), 2):

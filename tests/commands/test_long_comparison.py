@@ -1,5 +1,6 @@
 """``labkit compare`` with a workload that is too long to race: what it offers, and ``--simulate``."""
 
+import re
 import shlex
 import sys
 from types import SimpleNamespace
@@ -132,3 +133,25 @@ def test_the_length_of_a_dot_does_not_change_a_files_times(tmp_path, capsys, opt
     (tmp_path / "jobs.csv").write_text("duration_s\n8000\n")
     assert labkit_here("compare", "--workload", str(tmp_path / "jobs.csv"), "--simulate", *options) == 0
     assert "2.2 h" in capsys.readouterr().out
+
+
+def test_a_long_race_with_autoscaling_is_offered_no_model_and_no_speed_up(day, capsys):
+    assert labkit_here("compare", *day, "--strategy", "prefetch", "--strategy", "autoscale") == 1
+    printed = capsys.readouterr().err
+    assert "--yes" in printed and not offered(printed) and "speed-up" not in printed
+
+
+@pytest.mark.parametrize(
+    "option", ["--simulate", "--overhead=1ms", "--seeds=3", "--vary=grace=1,2", "--measure=wait-p99"]
+)
+@pytest.mark.parametrize("subject", ["--scenario=autoscale", "--strategy=autoscale"])
+def test_autoscaling_refuses_an_option_by_name_and_suggests_no_other(subject, option, capsys):
+    assert labkit_here("compare", subject, option) == 2
+    printed = capsys.readouterr().err
+    assert "autoscaling" in printed
+    assert {*re.findall(r"--[a-z-]+", printed)} - {"--strategy"} == {option.partition("=")[0]}
+
+
+def test_plan_refuses_autoscaling_by_name(day, capsys):
+    assert labkit_here("plan", *day[1:], "--strategy", "autoscale", "--strategy", "prefetch") == 1
+    assert "autoscaling" in capsys.readouterr().err
