@@ -12,6 +12,7 @@ from labkit.base.log import ignoring, logger
 from labkit.base.words import duration
 from labkit.brokers import Broker
 from labkit.compare import Study
+from labkit.compare.scaling.strategy import Autoscale
 from labkit.compare.studies import running, study
 from labkit.compare.studies.design import Design, design_study
 from labkit.compare.studies.quantities import MEASURES, measured_classes
@@ -115,7 +116,8 @@ class CurvesTab:
     def choices(self) -> list[tuple[str, str]]:
         """Return the name and the text of each setting that can be varied."""
         recipe = WORKLOADS.get(self._form.workload)
-        strategies = [pick.latest() for pick in self._form.picks.picked]
+        picks = self._form.picks.picked
+        strategies = [pick.latest() for pick in picks if not isinstance(pick.original, Autoscale)]
         names = variable_settings(strategies, Pattern(recipe.name, recipe.example) if recipe else None)
         names = list(dict.fromkeys(filter(None, [*GENERAL, *names, self.texts["vary"]])))
         return [
@@ -207,6 +209,11 @@ def _design(settings: Settings, texts: dict[str, str]) -> Design:
     if settings.worker_kind != "threads":
         raise UsageError(
             "Curves can be drawn only for worker threads.", do="Change that under Workload & faults."
+        )
+    if settings._has_scaler():
+        raise UsageError(
+            "Curves can't be drawn for autoscale, because they need a fixed number of workers.",
+            do="Uncheck it under Setup. To race several of its settings, press Duplicate under Strategy settings.",
         )
     # A file's speed-up only serves a race.
     settings = replace(settings, simulated=True)

@@ -17,23 +17,28 @@ def label(what: str) -> str:
     return what if kind is None else kind.label
 
 
-def offered(worker_kinds: Collection[str]) -> list[str]:
-    """Return the faults that can be scheduled for all of these kinds of worker."""
+def offered(worker_kinds: Collection[str], *, has_scaler: bool = False) -> list[str]:
+    """Return the faults that can be scheduled for all of these kinds of worker. Only a scaler can add to its team."""
     names = []
     for name, fault in FAULTS.items():
+        if has_scaler and name == JOIN:
+            continue
         if fault.in_menus and not any(fault_refusal(fault, kind) for kind in worker_kinds):
             names.append(name)
     return names
 
 
-def choices(worker_kinds: Collection[str], chosen: str) -> list[tuple[str, str]]:
+def choices(worker_kinds: Collection[str], chosen: str, *, has_scaler: bool = False) -> list[tuple[str, str]]:
     """Return each fault that can be scheduled with its text; the ``chosen`` one stays even if it is refused."""
-    return [(what, label(what)) for what in dict.fromkeys([*offered(worker_kinds), chosen])]
+    faults = offered(worker_kinds, has_scaler=has_scaler)
+    return [(what, label(what)) for what in dict.fromkeys([*faults, chosen])]
 
 
-def buttons(worker_kinds: Collection[str], *, is_paused: bool) -> tuple[list[str], list[str]]:
+def buttons(
+    worker_kinds: Collection[str], *, is_paused: bool, has_scaler: bool = False
+) -> tuple[list[str], list[str]]:
     """Return the faults for the buttons and for the menu; Resume replaces Freeze while the worker is paused."""
-    faults = [what for what in offered(worker_kinds) if what != "resume"]
+    faults = [what for what in offered(worker_kinds, has_scaler=has_scaler) if what != "resume"]
     if "threads" in worker_kinds:
         # A thread only connects through a tap if such a fault has been scheduled for it.
         faults = [what for what in faults if FAULTS[what].target != "connection" or what in THREAD_ACTIONS]

@@ -11,6 +11,7 @@ from labkit.base.log import ignoring, logger
 from labkit.base.words import listed
 from labkit.compare import SCENARIOS, ComparisonPlan, Strategy
 from labkit.compare.layout import BrokerFeatures
+from labkit.compare.scaling.strategy import Autoscale
 from labkit.errors import UsageError
 from labkit.faults import JOIN, WORKER_FAULTS
 from labkit.playground.limits import MAX_WORKERS
@@ -263,7 +264,10 @@ class Form:
 
     def worker_names(self, row: FaultRow) -> list[str]:
         """Return the workers that a scheduled fault can hit, and the one that it is set to."""
-        count = min(len(self._speeds()), MAX_WORKERS) + sum(other.what == JOIN for other in self.faults)
+        size = len(self._speeds())
+        strategies = [pick.latest() for pick in self.picks.picked]
+        sizes = [strategy.max_workers if isinstance(strategy, Autoscale) else size for strategy in strategies]
+        count = min([*(sizes or [size]), MAX_WORKERS]) + sum(other.what == JOIN for other in self.faults)
         names = [f"worker-{number}" for number in range(1, count + 1)]
         return names if row.worker in names else [*names, row.worker]
 

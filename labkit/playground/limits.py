@@ -10,6 +10,7 @@ from labkit.base.words import duration, listed
 from labkit.compare import ComparisonPlan
 from labkit.compare.planning import MIN_SPED_UP
 from labkit.compare.rough_plan import RoughPlan
+from labkit.compare.scaling.strategy import Autoscale
 from labkit.errors import UsageError
 from labkit.playground.workload import COSTS, FILE, SPEED_UP, Workload
 from labkit.tasks import WORKLOADS
@@ -61,6 +62,22 @@ def check_length(plan: ComparisonPlan | RoughPlan, workload: Workload) -> None:
         scale = listed([f"{name} = {value:.2g} s" for name, value in shorter.items()])
         do = f"With {scale}, a race would take {outcome}."
     raise TooLargeError(what, do=do, field=_size_setting(workload))
+
+
+def check_first_worker(plan: ComparisonPlan) -> None:
+    """Raise UsageError if a run would take too long because it has to wait for a scaler's first worker."""
+    for entry in plan.entries:
+        strategy = entry.strategy
+        if not isinstance(strategy, Autoscale) or strategy.min_workers:
+            continue
+        # The API has no counts yet at the first poll.
+        wait = strategy.interval + strategy.startup
+        if wait + entry.seconds > MAX_RUN_SECONDS:
+            raise strategy.impossible(
+                f"would wait {duration(wait)} for its first worker, so a run would exceed the limit of"
+                f" {duration(MAX_RUN_SECONDS)}",
+                do="Shorten its startup or interval, or raise min_workers.",
+            )
 
 
 def _size_setting(workload: Workload) -> str:

@@ -33,14 +33,16 @@ class ModelOffer:
 
 
 def offer_for(settings: Settings, refusal: UsageError) -> ModelOffer | None:
-    """Return the offer for a race that was refused, or None if its size isn't the reason.
+    """Return the offer for a race that was refused, or None if its size isn't the reason or its workers are unsuitable.
 
     Raises:
         UsageError: The race is too large, and another setting is invalid too.
     """
+    if settings._has_scaler() or "command" in settings._worker_kinds():
+        return None
     is_too_large = isinstance(refusal, TooLargeError)
     # A strategy may have been refused for its number of queues.
-    if not (is_too_large or refusal.field == "strategies") or "command" in settings._worker_kinds():
+    if not (is_too_large or refusal.field == "strategies"):
         return None
     simulated = replace(
         settings,

@@ -330,8 +330,10 @@ class Page:
         drawing = gallery.drawn.get(self.result_tab) if gallery else None
         if self.tab == CURVES:
             drawing = self.curves.drawing
-        worker_kinds = playground.last_settings._worker_kinds() if playground.last_settings else {"threads"}
-        buttons, more_faults = fault_menu.buttons(worker_kinds, is_paused=playground.paused(self.target))
+        raced = playground.last_settings or playground.settings
+        buttons, more_faults = fault_menu.buttons(
+            raced._worker_kinds(), is_paused=playground.paused(self.target), has_scaler=raced._has_scaler()
+        )
         page = markup.render(
             page=self,
             form=self.form,

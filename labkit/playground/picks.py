@@ -10,7 +10,8 @@ from labkit.base import checks
 from labkit.clients.worker_settings import yes_or_no
 from labkit.compare import STRATEGIES, Strategy
 from labkit.compare.course_file import BUILT_IN_STRATEGIES
-from labkit.compare.strategy import with_settings
+from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.strategy import named_strategies, with_settings
 from labkit.errors import UsageError
 from labkit.playground.settings import MAX_STRATEGIES, without_scenario_name
 
@@ -25,6 +26,7 @@ HINTS = {
     "ack_when": "",
     "concurrency": "How many tasks a worker runs at the same time.",
     "queue_type": "",
+    "metric": "“total” counts ready and unacknowledged messages.",
     "priorities": "One priority per worker, such as 10/0. Leave it empty to prefer the fastest workers.",
 }
 PLACEHOLDERS = {"prefetch": "no limit", "command": "optional, such as python v2.py {prefetch} {queue}"}
@@ -124,7 +126,7 @@ class Picks:
             kind: strategy for kind, strategy in STRATEGIES.items() if kind not in BUILT_IN_STRATEGIES
         }
         # The built-in strategies fill the screen, so a course's come first.
-        self.offered = self._own | STRATEGIES
+        self.offered = self._own | named_strategies()
         for strategy in own if isinstance(own, Iterable) and not isinstance(own, str) else [own]:
             if not isinstance(strategy, Strategy):
                 raise checks.refused(
@@ -154,6 +156,11 @@ class Picks:
     def is_full(self) -> bool:
         """True if no more strategies can be picked."""
         return len(self.picked) >= MAX_STRATEGIES
+
+    @property
+    def has_scaler(self) -> bool:
+        """True if a scaler decides the number of workers for at least one picked strategy."""
+        return any(isinstance(pick.original, Autoscale) for pick in self.picked)
 
     @property
     def current(self) -> Pick | None:

@@ -7,10 +7,11 @@ from collections.abc import Callable, Sequence
 
 from labkit.compare import Comparison, Fault, Lane, Race, RaceObserver
 from labkit.errors import UsageError
+from labkit.faults import JOIN, fault_named
 from labkit.lab import Lab
 from labkit.playground.limits import MAX_RUN_SECONDS
 from labkit.playground.scheduled_fault import ScheduledFault, happen
-from labkit.playground.settings import Settings
+from labkit.playground.settings import Settings, check_join
 
 RUN_TIMEOUT = 2 * MAX_RUN_SECONDS  # generous, because a worker may be paused by hand
 FIRST_TASK_DELAY = 0.1  # seconds in which the first tasks reach the workers
@@ -84,6 +85,9 @@ class RaceSession(RaceObserver):
                 "The first strategy has already finished, so this fault can't be applied to all strategies.",
                 do="Schedule the fault instead, and run the comparison again.",
             )
+        if fault_named(what).name == JOIN:
+            for affected in [lane] if race.in_turn and not repeat else race.lanes:
+                check_join(affected.strategy)
         fault = race.clock.inject(what, worker)
         if race.in_turn and repeat:
             self._repeated.append(fault)

@@ -13,6 +13,7 @@ from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
 from labkit.compare.rough_plan import RoughPlan, rough_plan
+from labkit.compare.scaling.strategy import Autoscale
 from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
 from labkit.compare.strategy import with_settings
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
@@ -24,6 +25,7 @@ from labkit.playground.limits import (
     MAX_RUN_SECONDS,
     MAX_WORKERS,
     TooLargeError,
+    check_first_worker,
     check_length,
 )
 from labkit.playground.program import program, simulating_program
@@ -163,6 +165,10 @@ class Settings:
         """Return the kinds of worker that the strategies run."""
         return worker_kinds(self.strategies, self.worker_kind)
 
+    def _has_scaler(self) -> bool:
+        """Return True if a scaler decides the number of workers for at least one strategy."""
+        return any(isinstance(strategy, Autoscale) for strategy in self.strategies)
+
     def faults_for_happen(self) -> list[ScheduledFault]:
         """Return the faults that need ``happen`` because ``compare`` can't inject them.
 
@@ -286,6 +292,7 @@ class Settings:
         else:
             self._warnings(plan)
             check_length(plan, self.source)
+            check_first_worker(plan)
         return plan
 
     def _warnings(self, plan: ComparisonPlan) -> list[str]:
@@ -410,6 +417,11 @@ class Settings:
         labels = set()
         for strategy in self.strategies:
             team = strategy.team(self.speeds)
+            if isinstance(strategy, Autoscale) and len(team) > limit and not self.simulated:
+                raise strategy.impossible(
+                    f"can scale up to {len(team):,} workers, but a race can have at most {limit}",
+                    do="Lower max_workers.",
+                )
             if len(team) > limit:
                 do = f"Use at most {limit:,}." if self.simulated else f"A race can have at most {limit}."
                 error = strategy.impossible(f"has {len(team):,} workers", do=do)
@@ -427,6 +439,9 @@ class Settings:
         for kind in sorted(self._worker_kinds()):
             if (error := fault_refusal(fault.kind, kind)) is not None:
                 raise UsageError(error.what, do=error.do, field="scheduled_faults")
+        for number, strategy in enumerate(self.strategies, 1):
+            if fault.what == JOIN and fault.which in (None, number):
+                check_join(strategy)
         joins = sum(other.what == JOIN for other in self.faults)
         workers = [f"worker-{number}" for number in range(1, len(self.workers) + joins + 1)]
         if fault in self.faults_for_happen() and fault.kind.needs_worker and fault.worker not in workers:
@@ -468,6 +483,16 @@ class Settings:
 def worker_kinds(strategies: Iterable[Strategy], usual_kind: str) -> set[str]:
     """Return the kinds of worker that these strategies run. Those without a command run the ``usual_kind``."""
     return {"command" if strategy.command else usual_kind for strategy in strategies} or {usual_kind}
+
+
+def check_join(strategy: Strategy) -> None:
+    """Raise UsageError if a worker can't be added to this strategy's team."""
+    if isinstance(strategy, Autoscale):
+        raise UsageError(
+            f"A worker can't be added to {strategy.label!r}, because the scaler decides how many workers there are.",
+            do="Leave out the fault, or raise min_workers instead.",
+            field="scheduled_faults",
+        )
 
 
 def without_scenario_name(strategy: Strategy) -> Strategy:

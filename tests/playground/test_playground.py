@@ -1,5 +1,6 @@
 """The playground on a real broker: from code, and in a browser."""
 
+import json
 import os
 import re
 import signal
@@ -113,6 +114,18 @@ def test_a_scheduled_fault_is_injected_in_every_run(playground, monkeypatch):
     for result in playground.results:
         assert crashed(result.run.ledger) == ["worker-1"]
     assert [result.lost > 0 for result in playground.results] == [False, True]
+
+
+def test_no_worker_can_be_added_to_a_race_with_a_scaler(playground):
+    page = Page(playground)
+    playground.start(replace(LONG, strategies=(Strategy(prefetch=1), Strategy.named("autoscale"))))
+    until(lambda: playground.is_processing, "the race has started")
+    with pytest.raises(UsageError, match="scaler"):
+        playground.act("join")
+    page.update()
+    markup = json.loads(page.widget.state)["markup"]
+    assert 'data-value="crash"' in markup and 'data-value="join"' not in markup
+    assert playground.injected_faults == ()
 
 
 def test_a_fault_can_be_scheduled_for_one_run(broker):

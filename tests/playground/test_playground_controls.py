@@ -98,7 +98,7 @@ def test_the_banner_says_why_tiny_tasks_cannot_race(page):
 
 def test_up_to_four_of_all_strategies_can_be_picked(page):
     names = [box["name"] for box in shown(page).select(".lkp-strategy input")]
-    assert names == [f"strategy.{name}" for name in [*STRATEGIES, "own-1"]]
+    assert names == [f"strategy.{name}" for name in [*STRATEGIES, "autoscale", "own-1"]]
     assert "N = 4, 1" in text(page, ".lkp-strategy")
     enter(page, "strategy.polling", True)
     assert labels(page) == ["round-robin", "prefetch 4", "prefetch 1", "polling"]
@@ -396,7 +396,7 @@ def test_the_curves_tab_studies_the_current_setup(page):
     assert text(page, ".lkp-headline").startswith("Previous settings")
 
 
-@pytest.mark.parametrize("name", list(SCENARIOS))
+@pytest.mark.parametrize("name", [name for name in SCENARIOS if name != "autoscale"])
 def test_every_scenario_s_defaults_give_a_curve(page, name):
     enter(page, "scenario", name)
     design = curves_tab._design(page.form.typed_settings(), page.curves.texts)
@@ -454,3 +454,66 @@ def test_an_upload_can_be_in_the_standard_workload_format(page):
     page.receive({"action": "upload", "value": "jobs.swf"}, [jobs.encode()])
     assert can_run(page)
     assert max(page.form.settings.estimate()) == pytest.approx(4, rel=0.1)
+
+
+# --- autoscaling -----------------------------------------------------------------------------
+
+
+def menu(page, name):
+    return [option["value"] for option in shown(page).find("select", attrs={"name": name})("option")]
+
+
+def test_every_setting_of_autoscale_has_a_control(page):
+    enter(page, "strategy.autoscale", True)
+    press(page, "tab", "strategies")
+    settings = {"min_workers": 0, "max_workers": 3, "target": 2.5, "metric": "ready", "prefetch": 2}
+    settings |= {"interval": 0.2, "startup": 2, "cooldown": 3, "grace": 4}
+    for name, value in settings.items():
+        enter(page, f"setting.{name}", str(value))
+    assert page.form.settings.strategies[-1] == Strategy.named("autoscale", **settings)
+
+
+@pytest.mark.parametrize(
+    ("name", "allowed", "refused"), [("max_workers", "64", "65"), ("startup", "9min", "10min")]
+)
+def test_a_scaler_keeps_to_the_limits_of_a_race_and_is_never_simulated(page, name, allowed, refused):
+    enter(page, "strategy.autoscale", True)
+    press(page, "tab", "strategies")
+    enter(page, "setting.min_workers", "0")
+    enter(page, f"setting.{name}", allowed)
+    assert can_run(page)
+    enter(page, f"setting.{name}", refused)
+    assert name in text(page, "[role=alert]") and not can_run(page)
+
+
+def test_a_long_race_with_a_scaler_suggests_no_simulation(page):
+    enter(page, "scenario", "autoscale")
+    press(page, "tab", "workload")
+    press(page, "add-fault")
+    enter(page, "seconds_per_dot", "10")
+    assert not can_run(page) and "simulate" not in text(page, ".lkp-banner").lower()
+
+
+def test_faults_can_hit_a_scaler_s_workers_but_not_add_one(page):
+    press(page, "tab", "workload")
+    press(page, "add-fault")
+    assert "join" in menu(page, "what.0") and "Autoscale" not in text(page, ".lkp-field")
+    page.playground.settings = Settings.for_scenario("autoscale")
+    page.update()
+    press(page, "add-fault")
+    assert "join" not in menu(page, "what.0") and "Autoscale" in text(page, ".lkp-field")
+    assert menu(page, "worker.0") == [f"worker-{number}" for number in range(1, 7)]
+
+
+@pytest.mark.parametrize(("which", "is_valid"), [(None, False), (1, True), (2, False)])
+def test_a_worker_can_be_scheduled_to_join_only_a_fixed_team(which, is_valid):
+    strategies = (Strategy(), Strategy.named("autoscale"))
+    settings = Settings(strategies=strategies, scheduled_faults=(ScheduledFault("join", which=which),))
+    assert list(settings.problems()) == ([] if is_valid else ["scheduled_faults"])
+
+
+def test_the_curves_tab_refuses_autoscale(page):
+    enter(page, "scenario", "autoscale")
+    press(page, "tab", "curves")
+    assert "grace" not in menu(page, "vary")
+    assert drawn(page) is None and "Duplicate" in text(page, "[role=alert]")
