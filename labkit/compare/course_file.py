@@ -13,7 +13,7 @@ from typing import Any
 
 from labkit.base import checks
 from labkit.compare.planning import plan_comparison
-from labkit.compare.scenarios import SCENARIOS, Scenario
+from labkit.compare.scenarios import BUILT_IN_SCENARIOS, SCENARIOS, Scenario
 from labkit.compare.strategy import STRATEGIES, Strategy, with_settings
 from labkit.errors import UsageError
 from labkit.setup.course_folder import current_course
@@ -58,6 +58,8 @@ def load_course(folder: str | Path | None = None) -> CourseContents:
             _, previous = _loaded.popitem()
             for name in previous.scenarios:
                 SCENARIOS.pop(name, None)
+                if name in BUILT_IN_SCENARIOS:
+                    SCENARIOS[name] = BUILT_IN_SCENARIOS[name]
             for name in previous.strategies:
                 STRATEGIES.pop(name, None)
         _loaded[version] = _load(path)

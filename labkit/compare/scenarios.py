@@ -98,12 +98,16 @@ class Scenario:
         """Make the scenario available under this name, in ``Lab.compare`` and in the playground.
 
         Raises:
-            UsageError: The name belongs to a built-in scenario or workload.
+            UsageError: The name belongs to a built-in workload, or to a built-in scenario other than ``"autoscale"``,
+                which yours replaces.
         """
         if checks.text("A scenario's name", name) in RESERVED_NAMES:
             raise UsageError(
                 f"The name {name!r} belongs to a built-in scenario or workload.", do="Rename your scenario."
             )
+        if is_built_in(name):
+            # A course's scenarios keep the order in which they were registered.
+            del SCENARIOS[name]
         SCENARIOS[name] = replace(self, name=name)
 
 
@@ -324,8 +328,15 @@ SCENARIOS: dict[str, Scenario] = {
         ),
     )
 }
+BUILT_IN_SCENARIOS = dict(SCENARIOS)
 # Lessons rely on the built-in scenarios, and the playground lists scenarios and other workloads in one menu.
-RESERVED_NAMES = frozenset([*SCENARIOS, *WORKLOADS, "costs", "your file", "own"])
+# Courses written for release 0.8 may have their own "autoscale".
+RESERVED_NAMES = frozenset([*SCENARIOS, *WORKLOADS, "costs", "your file", "own"]) - {"autoscale"}
+
+
+def is_built_in(name: str) -> bool:
+    """Return True if this name selects one of the lab's own scenarios."""
+    return name in BUILT_IN_SCENARIOS and SCENARIOS.get(name) is BUILT_IN_SCENARIOS[name]
 
 
 def scenario_of(scenario: Scenario | str) -> Scenario:

@@ -10,7 +10,7 @@ import jinja2
 
 from labkit.base.words import duration
 from labkit.compare import SCENARIOS
-from labkit.compare.scenarios import RESERVED_NAMES
+from labkit.compare.scenarios import is_built_in
 from labkit.compare.worker_pool import WORKER_KINDS
 from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details
@@ -74,7 +74,6 @@ def _layout() -> jinja2.Template:
         OPTIONS=OPTIONS,
         OWN_WORKLOAD=OWN_WORKLOAD,
         RACE=RACE,
-        RESERVED_NAMES=RESERVED_NAMES,
         SCENARIOS=SCENARIOS,
         TABLE=TABLE,
         TABS=TABS,
@@ -84,6 +83,7 @@ def _layout() -> jinja2.Template:
         verdict_details=verdict_details,
         zip=zip,
     )
+    environment.tests["built_in"] = is_built_in
     return environment.get_template("layout.html.j2")
 
 

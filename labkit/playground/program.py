@@ -8,7 +8,7 @@ from typing import Any
 from labkit.compare import Strategy
 from labkit.compare.course_file import course_behind
 from labkit.compare.pika_lines import literal
-from labkit.compare.scenarios import RESERVED_NAMES
+from labkit.compare.scenarios import is_built_in
 from labkit.playground.scheduled_fault import ScheduledFault
 
 INDENT = "    "
@@ -59,7 +59,7 @@ def _course(strategies: Sequence[Strategy], arguments: Mapping[str, Any]) -> lis
     lines = []
     if folder := course_behind(scenario, strategies):
         lines += ["from labkit.compare import load_course", "", f"load_course({literal(str(folder))})"]
-    if scenario and scenario not in RESERVED_NAMES and not course_behind(scenario, ()):
+    if scenario and not is_built_in(scenario) and not course_behind(scenario, ()):
         lines += ["", f"# Define the scenario here, and call its register({literal(scenario)}) method."]
     return lines
 

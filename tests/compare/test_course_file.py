@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from labkit.commands.cli import main
-from labkit.compare import SCENARIOS, STRATEGIES, Scenario, Strategy, course_file, load_course
+from labkit.compare import SCENARIOS, STRATEGIES, Scenario, Strategy, course_file, load_course, simulate
 from labkit.errors import UsageError
 from labkit.playground import Settings, show
 from labkit.playground.form import Form
@@ -116,3 +116,22 @@ def test_the_playground_takes_a_scenario_and_then_a_changed_one():
         settings = show(scenario=scenario).settings
         assert len(settings.plan().tasks) == count
     assert 'register("mine")' in settings.code()
+
+
+def test_a_course_s_own_autoscale_replaces_the_lab_s_until_the_course_drops_it(course):
+    built_in = SCENARIOS["autoscale"]
+    own = 'class Autoscale(Strategy): pass\nmine = Scenario("autoscale", "Mine", "Q", "D", lambda: [1], [Autoscale()])'
+    write(course, COURSE + own)
+    assert list(load_course().scenarios) == ["prüfung", "autoscale"]
+    assert [result.done for result in simulate(["autoscale"], scenario="autoscale")] == [1]
+    settings = Settings.for_scenario("autoscale")
+    assert "load_course(" in settings.code() and not Form(settings).picks.has_scaler
+    write(course, COURSE)
+    load_course()
+    assert SCENARIOS["autoscale"] is built_in and Strategy.named("autoscale").max_workers == 6
+
+
+def test_the_program_asks_for_a_scenario_that_replaces_the_lab_s_autoscale():
+    assert "register(" not in Settings.for_scenario("autoscale").code()
+    mine = Scenario("autoscale", "T", "Q", "D", lambda: [1], (Strategy(),))
+    assert 'register("autoscale")' in Settings.for_scenario(mine).code()
