@@ -13,6 +13,7 @@ from labkit import tasks
 from labkit.compare import SCENARIOS, STRATEGIES, RaceObserver, Strategy
 from labkit.results import verdict_text
 from labkit.site.playground import record, write_scenario
+from labkit.site.playground.recording import other_strategies
 from labkit.site.website import build_pages
 
 PATIENCE = 60_000  # milliseconds
@@ -96,6 +97,10 @@ def test_every_strategy_is_recorded_or_refused_and_at_most_four_race(recording, 
     assert races.sizes == [2, 4, 4, 1]
     for strategy, result in recording.results.items():
         assert (result.name, result.done) == (strategy.label, 4)
+
+
+def test_scalers_are_recorded_next_to_two_fixed_teams():
+    assert other_strategies(SCENARIOS["autoscale"]) == [STRATEGIES["round-robin"], STRATEGIES["prefetch"]]
 
 
 @pytest.mark.night

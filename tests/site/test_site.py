@@ -13,9 +13,10 @@ from support.lessons import NOTEBOOKS
 from support.notebook_wording import notebook_wording
 from support.terminal import labkit
 
-from labkit.compare import SCENARIOS, STRATEGIES
+from labkit.compare import SCENARIOS
 from labkit.site import PLAYGROUND, public_names
 from labkit.site.opening_recorder import find_opening
+from labkit.site.playground.recording import other_strategies
 
 # Seconds. With other tests running on two cores, building the whole site takes about an hour.
 BUILD_TIMEOUT = 7200
@@ -338,7 +339,7 @@ def test_the_playground_races_every_scenario_on_one_screen(site, page, scenario)
     verdict.wait_for(timeout=120_000)
     assert page.locator(".pg-choices :checked").count() == len(scenario.strategies)
     offered = page.locator(".pg-choices").inner_text()
-    assert all(strategy.label in offered for strategy in STRATEGIES.values())
+    assert all(strategy.label in offered for strategy in other_strategies(scenario))
     for part in (verdict, page.locator(".pg-controls"), page.locator(".pg-race")):
         box = part.bounding_box()
         assert box["y"] >= 0 and box["y"] + box["height"] <= 720

@@ -9,7 +9,10 @@ from datetime import date
 
 from labkit.base.log import logger
 from labkit.compare import STRATEGIES, Comparison, ComparisonPlan, Result, Scenario, Strategy, plan_comparison
+from labkit.compare.course_file import BUILT_IN_STRATEGIES
 from labkit.compare.layout import BrokerFeatures
+from labkit.compare.planning import DEFAULT_STRATEGIES
+from labkit.compare.scaling.strategy import Autoscale
 from labkit.errors import UsageError
 from labkit.lab import Lab
 
@@ -37,7 +40,7 @@ class Recording:
 
 
 def record(lab: Lab, scenario: Scenario) -> Recording:
-    """Race the scenario's own strategies and then all other built-in ones, a few at a time."""
+    """Race the scenario's own strategies and then the others on offer, a few at a time."""
     if not re.fullmatch(r"\w[\w .-]*", scenario.name):
         raise UsageError(
             f"The name {scenario.name!r} isn't suitable for a folder. Use letters, digits and hyphens.",
@@ -46,10 +49,7 @@ def record(lab: Lab, scenario: Scenario) -> Recording:
     plans = {}
     refusals = {}
     broker = BrokerFeatures(lab.version, lab.has_hash_exchange)
-    own_labels = {strategy.label for strategy in scenario.strategies}
-    for strategy in STRATEGIES.values():
-        if strategy.label in own_labels:
-            continue
+    for strategy in other_strategies(scenario):
         try:
             plans[strategy] = plan_comparison([strategy], scenario=scenario, broker=broker)
         except UsageError as error:
@@ -61,6 +61,16 @@ def record(lab: Lab, scenario: Scenario) -> Recording:
         results.update(zip(batch, comparison, strict=True))
     ordered = {strategy: results[strategy] for strategy in [*scenario.strategies, *plans]}
     return Recording(scenario, ordered, refusals, ".".join(map(str, lab.version)), date.today())
+
+
+def other_strategies(scenario: Scenario) -> list[Strategy]:
+    """Return the strategies that readers can pick in addition to the scenario's own."""
+    names = list(STRATEGIES)
+    if any(isinstance(strategy, Autoscale) for strategy in scenario.strategies):
+        # A scaler's counterpart is a fixed team on one shared queue.
+        names = [name for name in names if name in DEFAULT_STRATEGIES or name not in BUILT_IN_STRATEGIES]
+    own_labels = {strategy.label for strategy in scenario.strategies}
+    return [STRATEGIES[name] for name in names if STRATEGIES[name].label not in own_labels]
 
 
 def _batches(plans: Mapping[Strategy, ComparisonPlan]) -> Iterator[Sequence[Strategy]]:
