@@ -293,6 +293,9 @@ def plan_comparison(
         and (tuple(team), pace, speed_up) == (base.speeds, base.seconds_per_dot, 1)
         and (latency, scheduled) == (base.latency, base.faults)
     )
+    # A scenario with scalers describes their settings instead of a team.
+    if any(isinstance(strategy, Autoscale) for strategy in base.strategies):
+        is_unchanged = is_unchanged and all(strategy in base.strategies for strategy in chosen)
     is_scaled = all(entry.layout.is_scaled for entry in entries)
     description = describe(own_tasks, team, pace, latency, speed_up, is_scaled=is_scaled)
     if is_scaled and (workers is not None or speeds is not None) and tuple(team) != base.speeds:

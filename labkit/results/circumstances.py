@@ -115,6 +115,8 @@ def _seeds(verdict: Verdict, audience: Audience) -> Iterator[str]:
     """Yield how to find out whether a close result of random runs is real."""
     is_tie = len(verdict.winners) > 1 and is_random(verdict.winners)
     can_study = audience == "programmer" and not about_text(verdict.results, "command")
+    if any(result.facts.scaling for result in verdict.results):
+        can_study = False
     how = " with --seeds 10 or labkit.compare.study(..., seeds=10)" if can_study else ""
     if close_rivals(verdict):
         yield f"To rule out chance, try several seeds{how}."

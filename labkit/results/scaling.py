@@ -30,7 +30,7 @@ class Shift(NamedTuple):
 
     Attributes:
         worker: The worker's name.
-        requested: When the scaler asked for it.
+        requested: When the scaler asked for it. The first ``min_workers`` are there before the run starts.
         dismissed: When the scaler asked it to leave, or infinity.
         left: When it was gone, for whatever reason, or infinity.
         was_killed: True if it was still running at the end of the grace period.

@@ -174,6 +174,18 @@ def test_the_user_is_told_about_a_setting_without_effect(strategy, arguments, na
     assert not usual.notes and not check_plan(usual, "threads")
 
 
+def test_the_estimate_counts_only_the_workers_that_are_likely_to_get_tasks():
+    strategies = ["autoscale", "autoscale,target=6", "autoscale,prefetch=none"]
+    plan = plan_comparison(strategies, [10] * 12, seconds_per_dot=1)
+    assert [round(entry.seconds) for entry in plan.entries] == [20, 60, 120]
+
+
+def test_the_scenario_describes_its_scalers_only_while_they_are_the_ones_that_race():
+    assert "0.5 s" in plan_comparison(scenario="autoscale").description
+    for strategy in ("autoscale", "prefetch"):
+        assert "0.5 s" not in plan_comparison([strategy], scenario="autoscale").description
+
+
 # --- races -----------------------------------------------------------------------------------
 
 
@@ -277,7 +289,7 @@ def test_a_command_s_interrupted_tasks_are_those_in_its_own_log(
 ):
     monkeypatch.setattr(scaler, "MAX_FRUITLESS_ROUNDS", 2)
     log = tmp_path / "log"
-    strategy = autoscale(**HASTY, grace=grace, command=command(log, FOREVER, on_sigterm))
+    strategy = autoscale(**HASTY, max_workers=1, grace=grace, command=command(log, FOREVER, on_sigterm))
     (result,) = lab.compare([strategy], tasks.equal(2, 1), loads=False, on_progress=str)
     assert log.read_text("utf-8").split() == ["start"] * result.interrupted == ["start"] * 2
     assert {shift.was_killed for shift in result.facts.scaling.shifts if shift.was_dismissed} >= {

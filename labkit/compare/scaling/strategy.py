@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -181,10 +182,10 @@ def likely_team(strategy: Strategy, layout: Layout) -> Layout:
     if not isinstance(strategy, Autoscale):
         return layout
     first = layout.worker_settings[0]
-    if first.get("poll_interval") or (first["prefetch"] is not None and first["ack"] != "automatic"):
-        return layout
-    # Without a prefetch limit, the first workers take the whole backlog.
     size = max(1, strategy.min_workers)
+    # Without a prefetch limit, the first workers take the whole backlog.
+    if first.get("poll_interval") or (first["prefetch"] is not None and first["ack"] != "automatic"):
+        size = max(size, math.ceil(len(layout.destinations) / strategy.target))
     return replace(
         layout, subscriptions=layout.subscriptions[:size], worker_settings=layout.worker_settings[:size]
     )

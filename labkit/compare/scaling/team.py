@@ -97,7 +97,7 @@ class ScaledTeam:
             thread.join()
 
     def _add(self, name: str, *, is_running: bool) -> None:
-        member = _Member(name, self._ledger.now())
+        member = _Member(name, 0.0 if is_running else self._ledger.now())
         previous = self._members[-1] if self._members else None
         self._members.append(member)
         self._present.append(member)
