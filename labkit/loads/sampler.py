@@ -350,7 +350,10 @@ class LoadSampler(threading.Thread):
         """Return True if these are the final counts: they are as expected, or have not changed for long enough."""
         with self._lock:
             counted = self._by_worker()
-        open_channels = {name for name, load in counted.items() if not load.stale}
+            present = {running.load.worker for running in self._channel_totals.values() if running.present}
+        # A worker that took over a name has an open channel, although its predecessor's is closed.
+        successors = {name for name, times in self._ledger.connection_times().items() if times.absences}
+        open_channels = {name for name, load in counted.items() if not load.stale} | (present & successors)
         if any(wanted.unacknowledged and name not in open_channels for name, wanted in expected.items()):
             return False  # a worker that holds messages has a channel, which is not listed yet
         if unchanged or not expected:

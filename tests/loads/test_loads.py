@@ -313,6 +313,26 @@ def test_a_worker_has_no_unacknowledged_messages_after_it_has_disconnected():
     assert gone.unacknowledged == 0
 
 
+def test_the_final_counts_wait_for_a_worker_that_took_over_a_name():
+    ledger = Ledger()
+    for task in ("1", "2"):
+        ledger.record(Kind.CONNECTED, None, "a", "manual")
+        for kind in (Kind.DELIVERED, Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED):
+            ledger.record(kind, task, "a")
+        if task == "1":
+            ledger.record(Kind.STOPPED, None, "a")
+    broker = Scripted()
+    sampler = LoadSampler(broker, ["q"], ledger)
+    broker.shows("a", 1, 1, 0, "first")
+    sampler.sample()
+    # The queue has counted the last acknowledgement, but the open channel has yet to report it.
+    broker.totals["q"] = (2, 2, 0)
+    broker.shows("a", 1, 0, 1, "second")
+    assert not sampler.final(timeout=0).settled
+    broker.shows("a", 1, 1, 0, "second")
+    assert sampler.final(timeout=0).settled
+
+
 def test_counts_are_added_up_when_a_channels_counters_begin_again_at_zero():
     broker = Scripted()
     sampler = LoadSampler(broker, ["q"], Ledger())
