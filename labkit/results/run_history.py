@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import cached_property
 from operator import attrgetter
@@ -16,6 +16,7 @@ from labkit.ledger.connections import Disconnect
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.lab_actions import Action
+from labkit.results import cost
 from labkit.results.facts import RunFacts
 
 BEFORE_END = 0.25  # seconds that a worker must leave before the end of the run to be worth a mention
@@ -23,6 +24,7 @@ SAME_MOMENT = 0.1  # seconds between a disconnect and the end of the deliveries 
 OUTAGE_MARGIN = 1.0  # seconds before and after an outage in which it explains a lost connection
 IDLE_DIFFERENCE = 0.25  # share of the time that a worker must have worked less than another to be called idle
 EQUAL_SHARES = 0.02  # shares of the time that differ by less count as the same
+EXITS = (Kind.STOPPED, Kind.CRASHED)  # a process can die of the request to stop
 
 
 class BlindSpot(NamedTuple):
@@ -37,10 +39,25 @@ class BlindSpot(NamedTuple):
         return worker == self.worker and self.start - SAME_MOMENT <= at <= self.end
 
 
+class Stint(NamedTuple):
+    """One worker's time in the team: it was starting until it ``connected``, and it ``left`` at that time or infinity.
+
+    A worker that left before it could connect has the same time for both.
+    """
+
+    worker: str
+    requested: float
+    connected: float
+    left: float
+
+
 class RunHistory:
     """What happened in one run, in real seconds since ``zero``, which is a time of its ledger.
 
     Get one with ``history_of``. Of a foreign worker, only deliveries, answers and disconnects are known.
+
+    What a scaler did is part of the strategy, so it isn't among the ``crashes``, the ``interventions`` or the workers
+    that ``left``. ``scaler_kills`` has the worker and the time of each scale-down that interrupted a task.
     """
 
     def __init__(self, facts: RunFacts, zero: float) -> None:
@@ -58,8 +75,14 @@ class RunHistory:
         self.downtimes = _downtimes_since(ledger, self.zero)
         self._departures = _departures(self.facts, self._offset)
         self.interventions = [
-            deed._replace(time=deed.time - facts.start + self._offset) for deed in facts.interventions
+            deed._replace(time=deed.time - facts.start + self._offset) for deed in lab_interventions(facts)
         ]
+        self.scaler_kills = sorted(
+            {
+                (attempt.worker, attempt.ended + self._offset)
+                for attempt in facts.once(cost.scaler_interruptions)
+            }
+        )
         self._causes = {(deed.client, deed.time): deed for deed in self.interventions if deed.effect}
         self.unseen_kills = [deed for deed in self.causes_of(None) if deed.action is Action.KILL]
         self.crashes = self._departed(Kind.CRASHED)
@@ -76,6 +99,14 @@ class RunHistory:
         self.early_acks: dict[str, float] = {}
         if any(record.foreign for record in self.records.values()):
             self.early_acks = ledger.early_acks(ledger.deliveries())
+
+    @cached_property
+    def stints(self) -> list[Stint]:
+        """When workers were starting and running. Several can have the same name, one after another."""
+        return [
+            Stint(worker, *(max(0.0, time + self._offset) for time in times))
+            for worker, *times in _stints(self.facts)
+        ]
 
     def cause(self, worker: str, at: float) -> Intervention | None:
         """Return what the lab did to end the worker's connection at this time, if anything."""
@@ -270,6 +301,34 @@ def history_of(facts: RunFacts, zero: float | None = None) -> RunHistory:
     return facts.once(RunHistory, zero)
 
 
+def is_scale_down(facts: RunFacts, worker: str, time: float, kind: Kind | None) -> bool:
+    """Return True if a worker's connection ended because the scaler removed it. ``time`` counts from the start."""
+    return facts.scaling is not None and kind in EXITS and facts.scaling.removed(worker, time)
+
+
+def lab_interventions(facts: RunFacts) -> list[Intervention]:
+    """Return what the lab did to the run, without the stops and kills that were its scaler's."""
+    return [
+        deed
+        for deed in facts.interventions
+        if not is_scale_down(facts, deed.client, deed.time - facts.start, deed.effect)
+    ]
+
+
+def _stints(facts: RunFacts) -> Iterator[Stint]:
+    """Yield the stints, with times that count from the start."""
+    if facts.scaling is None:
+        for worker, begin, end in facts.once(cost.running_periods):
+            yield Stint(worker, begin, begin, end if end < facts.once(cost.end_of_run) else math.inf)
+        return
+    for shift in facts.scaling.shifts:
+        periods = facts.connections[shift.worker].connected if shift.worker in facts.connections else []
+        begins = (begin for begin, end in periods if begin < shift.left and end > shift.requested)
+        connected = min(begins, default=shift.left)
+        # The first workers are already running when the scaler takes charge of them.
+        yield Stint(shift.worker, min(shift.requested, connected), connected, shift.left)
+
+
 def _delayed(spans: list[Span], offset: float) -> list[Span]:
     """Return the spans with ``offset`` seconds added to their times."""
     if not offset:
@@ -288,7 +347,7 @@ def _departures(facts: RunFacts, offset: float) -> list[tuple[str, Disconnect]]:
         (name, disconnect._replace(time=disconnect.time + offset))
         for name, times in facts.connections.items()
         for disconnect in times.disconnects
-        if disconnect.time + offset >= 0
+        if disconnect.time + offset >= 0 and not is_scale_down(facts, name, disconnect.time, disconnect.kind)
     ]
     return sorted(departures, key=lambda departure: departure[1].time)
 

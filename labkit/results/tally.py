@@ -13,6 +13,7 @@ from labkit.ledger.interventions import Intervention
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.task_states import IN_FLIGHT, LOST, WAITING
 from labkit.results.facts import RunFacts
+from labkit.results.run_history import lab_interventions
 
 # Places in addition to the ledger's outcomes
 REJECTED = len(Outcome)
@@ -180,7 +181,7 @@ def _notable_interventions(facts: RunFacts) -> list[Intervention]:
     if facts.counts.done == facts.counts.total:
         ends.append((facts.first_task or 0.0) + facts.makespan)
     end = min(ends, default=inf)
-    return [deed for deed in facts.interventions if deed.action is not Action.STOP or deed.time < end]
+    return [deed for deed in lab_interventions(facts) if deed.action is not Action.STOP or deed.time < end]
 
 
 def _kills_after_the_losses(facts: RunFacts, deeds: Sequence[Intervention]) -> list[Intervention]:

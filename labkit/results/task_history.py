@@ -14,6 +14,8 @@ from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.task_states import DISCONNECTS, IN_FLIGHT, WAITING
 from labkit.results.intervention_text import lab_does
 from labkit.results.run import Run, outcome_text
+from labkit.results.run_history import EXITS
+from labkit.results.scaling import Scaling
 from labkit.results.table_text import html_table
 
 _EVENT_TEXT = {
@@ -139,15 +141,21 @@ def task_history(run: Run | Ledger, task: str) -> TaskHistory:
             f"Expected a run, got {run!r}.", do="Pass the run that lab.finish() or lab.run() returned."
         )
     task_id = _find(ledger.before_cleanup(), task)
-    return task_histories(ledger, [task_id])[task_id]
+    scaling = Scaling.from_about(run.about.get("scaling")) if isinstance(run, Run) else None
+    return task_histories(ledger, [task_id], scaling)[task_id]
 
 
-def task_histories(ledger: Ledger, task_ids: Sequence[str]) -> dict[str, TaskHistory]:
-    """Return the history of each of these tasks by its id; all of them take one pass over the events."""
+def task_histories(
+    ledger: Ledger, task_ids: Sequence[str], scaling: Scaling | None = None
+) -> dict[str, TaskHistory]:
+    """Return the history of each of these tasks by its id; all of them take one pass over the events.
+
+    ``scaling`` is the record of the run's scaler, with the ledger's times.
+    """
     ledger = ledger.before_cleanup()
     numbers = {number: task_id for number, task_id in enumerate(ledger.task_ids()) if task_id in task_ids}
     lines: dict[int, list[tuple[Event, str]]] = {number: [] for number in numbers}
-    for number, event, what in _lines(ledger, lines):
+    for number, event, what in _lines(ledger, lines, scaling):
         lines[number].append((event, what))
     outcomes = ledger.outcomes()
     return {
@@ -184,7 +192,9 @@ def _find(ledger: Ledger, task: str) -> str:
     return found[0]
 
 
-def _lines(ledger: Ledger, numbers: Container[int]) -> Iterator[tuple[int, Event, str]]:
+def _lines(
+    ledger: Ledger, numbers: Container[int], scaling: Scaling | None
+) -> Iterator[tuple[int, Event, str]]:
     """Yield the events that concern these tasks: the task's number, the event, and its text.
 
     TaskStates says what an event changed.
@@ -205,6 +215,8 @@ def _lines(ledger: Ledger, numbers: Container[int]) -> Iterator[tuple[int, Event
             return
         number, name = columns[2][at], columns[3][at]
         cause = causes.get((event.time, event.kind, event.worker or ""), "")
+        if scaling is not None and event.kind in EXITS and scaling.removed(event.worker or "", event.time):
+            cause = f"the scaler removes {event.worker}"
         if number not in numbers and (number >= 0 or not (cause or event.kind in DISCONNECTS)):
             continue
         apply_until(at)

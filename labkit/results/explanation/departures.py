@@ -15,7 +15,7 @@ from labkit.ledger.lab_actions import Action
 from labkit.ledger.task_states import DISCONNECTS
 from labkit.ledger.worker_record import Delivery
 from labkit.results.facts import RunFacts
-from labkit.results.run_history import OUTAGE_MARGIN
+from labkit.results.run_history import OUTAGE_MARGIN, is_scale_down
 
 # Seconds between a closure, the requeuing that it causes, and the end of the connection
 CLOSING_TIME = 1.0
@@ -37,6 +37,7 @@ class Departure:
         dropped_ack: True if the lab had dropped an acknowledgement on this connection.
         in_outage: True if the broker went down at that time.
         is_cleanup: True if the lab stopped the worker because the run was over.
+        is_scale_down: True if the run's scaler removed the worker.
         held: The deliveries that the worker lost.
     """
 
@@ -48,6 +49,7 @@ class Departure:
     dropped_ack: bool = False
     in_outage: bool = False
     is_cleanup: bool = False
+    is_scale_down: bool = False
     held: list[Delivery] = field(default_factory=list)
 
 
@@ -106,6 +108,7 @@ def _departure(facts: RunFacts, worker: str, connected: float, disconnect: Disco
         dropped_ack=deed is not None and deed.dropped_ack,
         in_outage=kind is Kind.DISCONNECTED and action is None and _is_near_outage(facts, time),
         is_cleanup=reason in _CLEANUP_NOTES or (unprompted and time >= facts.once(_end_of_work)),
+        is_scale_down=is_scale_down(facts, worker, time - facts.start, kind),
     )
 
 

@@ -129,6 +129,9 @@ def idleness(facts: RunFacts) -> Iterator[str]:
     workers = sharing.workers
     if len(workers) < 2 or facts.counts.done < facts.counts.total or facts.repeated_deliveries:
         return
+    # A scaler's workers run for different lengths of time, so their busy times say nothing about idleness.
+    if facts.scaling is not None:
+        return
     if (
         not sharing.shows_work
         or disturbances(facts)

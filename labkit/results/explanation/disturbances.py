@@ -52,14 +52,14 @@ def disturbances(facts: RunFacts) -> list[str]:
 
 
 def notable_departures(facts: RunFacts) -> list[Departure]:
-    """Return the departures that aren't part of an outage or the cleanup, or an idle worker's exit at the end."""
+    """Return the departures other than outages, the cleanup, scale-downs and an idle worker's exit at the end."""
     deliveries = facts.once(deliveries_of)
     last_delivery = deliveries[-1].delivered if deliveries else 0.0
     notable = []
     for departure in facts.once(departures_of):
         had_effect = departure.held or departure.time < last_delivery or facts.counts.waiting
         is_plain_exit = departure.kind is Kind.STOPPED and departure.action is None and not had_effect
-        if not (departure.in_outage or departure.is_cleanup or is_plain_exit):
+        if not (departure.in_outage or departure.is_cleanup or departure.is_scale_down or is_plain_exit):
             notable.append(departure)
     return notable
 
@@ -179,7 +179,8 @@ def _other_faults(facts: RunFacts) -> Iterator[Clause]:
     departed = {departure.worker for departure in notable_departures(facts)}
     hits: defaultdict[str, dict[str, float]] = defaultdict(dict)
     for time, what, client in facts.ledger.actions:
-        if what is Action.RESTART and client in facts.workers:
+        # A scaler's new process is recorded as a restart of the one whose name it takes over.
+        if what is Action.RESTART and client in facts.workers and facts.scaling is None:
             who = pronouns(client).them if departed == {client} and not facts.outages else "{who}"
             hits[f"the lab restarted {who}"].setdefault(client, time)
         elif what in _OTHER_ACTIONS and (what, client) not in told:

@@ -7,6 +7,7 @@ from labkit.results.explanation import (
     leftover_causes,
     redelivery_causes,
     removal_causes,
+    scaler_causes,
     surprises,
 )
 from labkit.results.explanation.disturbances import disturbances, missed_crashes
@@ -41,6 +42,7 @@ def explain(facts: RunFacts) -> list[str]:
     else:
         causes = remarks or list(redelivery_causes.harmless_departures(facts))
         causes += [*dispatch_causes.dispatch(facts), *dispatch_causes.idleness(facts)]
+    causes = [*scaler_causes.scaler(facts), *causes]
     # These limit what the other sentences mean, so they are never left out.
     caveats = list(leftover_causes.unseen_work(facts))
     if facts.unidentified:

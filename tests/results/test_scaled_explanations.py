@@ -1,0 +1,29 @@
+"""Explanations and task histories don't blame the lab for what a scaler did."""
+
+import pytest
+from support.made_up_shifts import CRASHED, SIGTERM, flapping, graceful, returning
+
+from labkit.ledger.lab_actions import Action, LabAction
+from labkit.results.task_history import task_history
+
+
+@pytest.mark.parametrize("how", ["stopped", SIGTERM, CRASHED])
+def test_only_a_fault_is_the_labs_doing(how):
+    explanation = graceful(how).explain().lower()
+    assert ("the lab" in explanation) == (how == CRASHED)
+    assert ("killed" in explanation) == (how == CRASHED)
+
+
+def test_an_interruption_is_the_scalers_doing():
+    run = returning()
+    # This is how the lab records a new process with an old name.
+    run.ledger.actions += (LabAction(10.5, Action.RESTART, "worker-2"),)
+    for text in (run.explain(), repr(task_history(run, "2"))):
+        assert "scaler" in text
+        assert "the lab" not in text.lower()
+
+
+def test_the_explanation_counts_the_kills_of_a_scaler_that_gave_up():
+    (sentence,) = [sentence for sentence in flapping(4, 3).explain().sentences if "scaler" in sentence]
+    assert "12 times" in sentence
+    assert "ended the run" in sentence
