@@ -84,6 +84,7 @@ class Style:
     hatch: str = ""
     edge: str = ""  # colour of the border and the hatch; white is seen best on strong colours
     thin: bool = False  # a mark instead of a bar
+    marker: str = ""  # a matplotlib marker instead of a bar
     key_box: float = 0.42  # inches: the width of its box in a key that is placed by hand
 
     def patch_style(self) -> dict[str, Any]:
@@ -94,6 +95,10 @@ class Style:
 
     def in_key(self) -> Artist:
         """Return what a key shows of it."""
+        if self.marker:
+            return Line2D(
+                [], [], color=self.colour, label=self.label, marker=self.marker, markersize=12, linestyle=""
+            )
         if self.thin:
             mark: dict[str, Any] = {"marker": "|", "markersize": 16, "markeredgewidth": 4, "linestyle": ""}
             return Line2D([], [], color=self.colour, label=self.label, **mark)

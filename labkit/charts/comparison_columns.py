@@ -12,6 +12,7 @@ from labkit.charts.chart import Style
 from labkit.charts.chart_input import value_range
 from labkit.charts.colours import FAINT, NEUTRAL, PALE, PAPER, SHADE, TROUBLE
 from labkit.ledger.evidence import Evidence
+from labkit.results.cost import scaler_interruptions
 from labkit.results.focus import Group
 from labkit.results.measures import (
     DUPLICATES,
@@ -19,6 +20,7 @@ from labkit.results.measures import (
     OUT_OF_ORDER,
     TOTAL_TIME,
     WAIT_95,
+    WORKER_SECONDS,
     Count,
     Measure,
     task_measure,
@@ -32,6 +34,7 @@ TIME = Style("", NEUTRAL)
 SECONDARY_TIME = Style("", SHADE)
 OVERTAKEN = Style("", TROUBLE)
 TWICE = Style("", TROUBLE)
+INTERRUPTED = Style("", TROUBLE)
 WORKER = Style("", NEUTRAL)
 DONE = Style("done", colours.DONE)
 LOST = Style("lost", TROUBLE, "xx")
@@ -77,7 +80,15 @@ class Column:
 
 
 def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]:
-    """Return the columns from left to right: missing tasks, duplicates, what the ranking rests on, and details."""
+    """Return the columns from left to right: missing tasks, duplicates, what the ranking rests on, and details.
+
+    If the teams differ, a column with their cost follows, because a time alone would favor the largest team.
+    """
+    costs = [_times(verdict, WORKER_SECONDS, SECONDARY_TIME, 0.8)] if verdict.teams_differ else []
+    return [*_columns(verdict, ideals, MAX_COLUMNS - len(costs)), *costs]
+
+
+def _columns(verdict: Verdict, ideals: Sequence[float | None], max_columns: int) -> list[Column]:
     results = verdict.results
     leading = _safety_columns(verdict)
     decisive = _decisive_measures(verdict)
@@ -86,17 +97,17 @@ def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]
     if verdict.shedding is not None:
         return [*leading, _times(verdict, verdict.shedding.gain, TIME), total_time]
     if verdict.groups:
-        room = MAX_COLUMNS - len([*leading, total_time, *tie_breakers])
+        room = max_columns - len([*leading, total_time, *tie_breakers])
         return [*leading, *_group_columns(verdict, room), total_time, *tie_breakers]
     if verdict.focus == "order":
         columns = [*leading, _out_of_order(verdict), total_time, *tie_breakers]
-        return [*columns, _tasks_per_worker(results)] if len(columns) < MAX_COLUMNS else columns
+        return [*columns, _tasks_per_worker(results)] if len(columns) < max_columns else columns
     if verdict.focus == "finish":
         timings = [
             _times(verdict, measure, TIME) for measure in verdict.measures if measure.quantity == "finish"
         ]
         return [*leading, *timings, total_time, *tie_breakers]
-    has_room = len(leading) + len(tie_breakers) + 1 < MAX_COLUMNS
+    has_room = len(leading) + len(tie_breakers) + 1 < max_columns
     timings = [
         _times(verdict, measure, TIME, 1.3)
         for measure in verdict.measures
@@ -104,7 +115,12 @@ def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]
     ]
     weight = 1.0 if leading or timings or tie_breakers else 2.0
     columns = [*leading, _times(verdict, TOTAL_TIME, TIME, weight, ideals), *timings, *tie_breakers]
-    return [*columns, _busy(results)] if len(columns) < MAX_COLUMNS else columns
+    if len(columns) >= max_columns:
+        return columns
+    # A worker whose task is thrown away counts as busy, so its share would look good.
+    if any(result.facts.once(scaler_interruptions) for result in results):
+        return [*columns, _interruptions(results)]
+    return [*columns, _busy(results)]
 
 
 def wait_columns(verdict: Verdict) -> list[Column]:
@@ -274,6 +290,13 @@ def _tasks_per_worker(results: Sequence[Result]) -> Column:
     return Column("Tasks per worker", entries, 0.95)
 
 
+def _interruptions(results: Sequence[Result]) -> Column:
+    entries = [
+        ColumnEntry(f"{result.interrupted:,}", [(result.interrupted, INTERRUPTED)]) for result in results
+    ]
+    return Column("Interruptions", entries, 0.8)
+
+
 def _busy(results: Sequence[Result]) -> Column:
     entries = []
     holding = False
@@ -287,5 +310,6 @@ def _busy(results: Sequence[Result]) -> Column:
         else:
             entries.append(ColumnEntry(UNKNOWN))
     had_absences = any(fault.kind in ABSENCES for result in results for fault in result.facts.faults)
+    had_absences = had_absences or any(result.facts.scaling is not None for result in results)
     heading = "Busy while active" if had_absences else "Workers busy"
     return Column("Holding tasks" if holding else heading, entries, 1.0, 1.0)

@@ -23,7 +23,8 @@ def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str,
     Args:
         results: A comparison, or a list or dictionary of runs.
         compact: If True, the charts have no title, and up to four strategies fit into 840 by 300 CSS pixels. "Worker
-            load" grows taller if long names would leave its axes less than half of the chart.
+            load" grows taller if long names would leave its axes less than half of the chart, or if a
+            strategy has a scaler.
 
     Returns:
         A dictionary with the keys "Verdict", "Timeline", "Worker load" and "Tasks per worker". Call a value to draw

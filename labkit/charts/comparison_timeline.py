@@ -15,7 +15,7 @@ from labkit.charts import timeline_text
 from labkit.charts.caller_axes import CallerAxes
 from labkit.charts.chart import BROKER_DOWN, LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import with_names
-from labkit.charts.colours import ALARM, DONE, FAINT, GREY, INK, MIDDLE, PAPER, SERIES, TROUBLE, ink_on
+from labkit.charts.colours import ALARM, DONE, FAINT, GREY, INK, MIDDLE, PALE, PAPER, SERIES, TROUBLE, ink_on
 from labkit.charts.comparison_columns import NEVER_FINISHED
 from labkit.charts.comparison_frame import (
     FROM_WORKERS,
@@ -29,6 +29,7 @@ from labkit.charts.comparison_frame import (
     time_scale,
 )
 from labkit.charts.target import Surface, Target, render
+from labkit.charts.team_marks import KILL_LABEL, draw_stints, has_scaler, team_styles
 from labkit.charts.text_metrics import names_in, shorten, width_of
 from labkit.charts.timeline_ink import Bars, draw_bars, pool_thin_bars, pooling_note, widened
 from labkit.charts.timeline_rows import GROUND, lane_counts
@@ -52,6 +53,7 @@ BAND_FILL = 0.86  # the share of a strategy's band that its rows take
 ROW_FILL = 0.88
 POOL_MARGIN = 0.05  # the share of a pool's row that stays empty above and below its slots
 MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
+MIN_KILL_MARK = 8.0  # points
 MAX_TALL_SLOTS = 4  # a larger pool shares the height of this many
 MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
 
@@ -227,9 +229,13 @@ def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist
     if entries == [STYLES["finished"]]:
         row = "slot" if any(band.lanes for band in bands) else "worker"
         entries = [Style(f"a task (one row per {row})", DONE)]
+    entries += team_styles([band.history for band in bands])
     faults = [fault for band in bands for fault in band.result.facts.faults]
     crashes = [_crash_text(band.history, name, at) for band in bands for name, at in band.history.crashes]
-    if crashes:
+    if any(band.history.scaler_kills for band in bands):
+        label = f"crashed, or {KILL_LABEL}" if crashes else KILL_LABEL
+        entries.append(Line2D([], [], label=label, markersize=13, **CROSS))
+    elif crashes:
         label = one_line(crashes[0]) if len(set(crashes)) == 1 else "a worker crashed or disconnected"
         entries.append(Line2D([], [], label=shorten(label, 3.5), markersize=13, **CROSS))
     if events := list(dict.fromkeys(fault.event for fault in faults if _has_line(fault))):
@@ -271,12 +277,18 @@ def _draw(
         / max(width - left - LABEL_GAP - width_of(band.end_label, bold=True), width / 4)
         for band in bands
     )
+    shows_teams = has_scaler(band.history for band in bands)
     for band, by_style in zip(bands, bars, strict=True):
         panel = panels[band.number % len(panels)]
         panel.set_xlim(-left * per_inch, (width - left) * per_inch)
         history = band.history
         lane_height = row_height / max(band.lanes.values(), default=1)
-        panel.barh(band.number, history.end, BAND_FILL, facecolor=FAINT, linewidth=0, zorder=0)
+        if shows_teams:
+            draw_stints(panel, history, {worker: band.edges(worker) for worker in history.workers})
+            if band.number:
+                panel.axhline(band.number - 0.5, color=PALE, linewidth=1)
+        else:
+            panel.barh(band.number, history.end, BAND_FILL, facecolor=FAINT, linewidth=0, zorder=0)
         boxes = {style: band.bars(spans) for style, spans in by_style.items()}
         for style, separate in pool_thin_bars(panel, boxes, end).items():
             _draw_bars(panel, style, widened(separate, MIN_BAR_WIDTH * per_inch, end), per_inch, lane_height)
@@ -344,6 +356,10 @@ def _draw_faults(panel: Panel, band: _Band, row_height: float) -> None:
     for worker, time in history.crashes:
         if worker in history.workers:
             panel.plot(time, sum(band.edges(worker)) / 2, markersize=size, zorder=5, clip_on=False, **CROSS)
+    # A scaler kills whole groups of workers, whose marks would merge at the size of a crash.
+    size = min(size, max(MIN_KILL_MARK, 1.3 * row_height * 72))
+    for worker, time in history.scaler_kills:
+        panel.plot(time, sum(band.edges(worker)) / 2, markersize=size, zorder=5, clip_on=False, **CROSS)
     edges = [band.number - 0.5, band.number + 0.5]
     for time in band.fault_lines:
         if time <= history.end:

@@ -17,6 +17,7 @@ from labkit.charts.colours import ALARM
 from labkit.charts.comparison_frame import COMPACT_SIZE, headings_of, inputs_of, missing_label
 from labkit.charts.comparison_totals import draw_totals, why_no_curves
 from labkit.charts.loads_figure import LoadChart, draw_on
+from labkit.charts.loads_team import series_of
 from labkit.charts.look import own_style
 from labkit.charts.target import AnyAxes, Surface, Target, render
 from labkit.charts.time_scale import TimeScale
@@ -60,6 +61,9 @@ def loads(
     seconds. Periods without data are hatched. If the workers don't all fit, the most loaded ones get a row, and one
     more row adds up the rest.
 
+    If a run had a scaler, the chart also shows how many workers were running, when each of them was, and which tasks
+    were interrupted. Those marks come from the lab's own record.
+
     If there is no data over time, the chart says why, and shows the totals instead.
 
     Args:
@@ -94,7 +98,7 @@ def loads(
 
 
 def _draw(runs: Runs | Comparison, given: list[ChartInput], target: Target) -> Surface:
-    series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in given]
+    series = [series_of(run) for run in given]
     is_drawable = any(map(loads_findings.is_drawable, series))
     if target.axes and (is_drawable or any(run.loads.final for run in given)):
         surface = CallerAxes(target.axes, target.format.title)

@@ -11,10 +11,12 @@ from matplotlib.axes import Axes
 from labkit.base.words import duration
 from labkit.charts.chart import PAD
 from labkit.charts.chart_input import ChartInput, worker_names
-from labkit.charts.loads_panel import LoadPanel, styles_in
+from labkit.charts.loads_panel import INTERRUPTED, LoadPanel, styles_in
 from labkit.charts.loads_scale import MIN_ROW, READABLE_UNIT, Scale, common_scale, name_lines, separate_scales
+from labkit.charts.loads_team import Team
 from labkit.charts.loads_text import telling_totals
 from labkit.charts.look import Look
+from labkit.charts.team_marks import RUNNING, STARTING
 from labkit.charts.text_metrics import names_in, width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.loads.rows import Row, queue_rows, worker_row, worker_rows
@@ -24,6 +26,9 @@ from labkit.results.phrases import factor_text
 MAX_WORKER_ROWS = 10
 NAME_WIDTH = 1.6  # inches
 RESCALED = "(rescaled)"
+TEAM_NAME = "workers\nrunning"
+TEAM_LINES = 2.8  # of text: the height of the row that counts workers
+TEAM_HEADROOM = 2.7  # lines that such a chart keeps for the loads, which that row would otherwise flatten
 
 
 class Content:
@@ -39,11 +44,27 @@ class Content:
         rows = [worker_row(course, name) for course in series for name in course.workers]
         self.styles = styles_in(rows + [row for queues in self.queue_rows for row in queues])
         self._time_scale = TimeScale(run.facts for run in runs)
+        self.teams: list[Team] = []
+        if any(run.facts.scaling is not None for run in runs):
+            self._add_teams()
+
+    def _add_teams(self) -> None:
+        self.teams = [Team(run, course.duration) for run, course in zip(self.runs, self.series, strict=True)]
+        # Equal totals of workers that ran for different lengths of time say nothing.
+        self.totals = {}
+        self.styles.append(RUNNING)
+        if any(team.sizes != team.connected for team in self.teams):
+            self.styles.append(STARTING)
+        if any(team.interruptions for team in self.teams):
+            self.styles.append(INTERRUPTED)
 
     def height_for(self, workers: int) -> float:
         """Return the least height of a panel with this many rows for workers, one of which may be a sum."""
         queues = sum(max(MIN_ROW, name_lines(row)) for row in self.queue_rows[0])
-        return self.look.line * (queues + workers * MIN_ROW + 2 * (workers < len(self.workers)))
+        lines = queues + workers * MIN_ROW + 2 * (workers < len(self.workers))
+        if self.teams:
+            lines += TEAM_LINES + TEAM_HEADROOM
+        return self.look.line * lines
 
     def sources(self) -> list[str]:
         """Return the source and its lag, the longest wording first."""
@@ -57,6 +78,11 @@ class Content:
             if all(course.ready_from_api for course in self.series if course.times)
             else "; ready from AMQP"
         )
+        if self.teams:
+            return [
+                f"Messages: management API, lag up to {lag}. Workers: the lab's record.",
+                f"Messages: management API, lag ≤ {lag}",
+            ]
         return [f"Source: management API, lag up to {lag}{amqp}", f"Management API, lag ≤ {lag}{amqp}"]
 
     def draw(
@@ -69,7 +95,7 @@ class Content:
         scale = layout.scales[index]
         self._time_scale.set_spaced_ticks(axes, seconds, width, look.size)
         axes.set(xlim=(0, seconds * (width + inset) / width), ylim=(0, scale.height / scale.unit))
-        panel = LoadPanel(axes, scale, seconds, width, look)
+        panel = LoadPanel(axes, scale, seconds, width, look, self.teams[index] if self.teams else None)
         panel.draw(self.runs[index], self.series[index], layout.rows[index])
         panel.write_totals(layout.rows[index], layout.totals)
         if has_y_axis:
@@ -84,6 +110,8 @@ class RowLayout:
         fitting = (count for count in range(MAX_WORKER_ROWS, 2, -1) if content.height_for(count) <= height)
         workers = worker_rows(content.series, content.workers, next(fitting, 2))
         self.rows = [[*above, *below] for above, below in zip(content.queue_rows, workers, strict=True)]
+        if content.teams:
+            height = max(height - TEAM_LINES * line, line)
         scale = common_scale(self.rows, height, line)
         self.scales = [scale] * len(self.rows)
         # If one run has its backlog in the queue and the other at the workers, aligned rows waste half of the height.
@@ -93,6 +121,10 @@ class RowLayout:
                 self.scales = separate
         self.is_aligned = self.scales[0] is scale
         self.names = _names(self.rows[0], self.scales[0], line)
+        if content.teams:
+            peak = max(team.peak for team in content.teams)
+            self.scales = [own.with_team(TEAM_LINES * line, peak, line) for own in self.scales]
+            self.names.insert(0, TEAM_NAME)
         bands = {row.name: band for row, band in zip(self.rows[0], scale.bands, strict=True) if row.held}
         self.totals = {name: lines for name, lines in content.totals.items() if name in bands}
         if any(len(lines) * 1.05 * line > bands[name].height for name, lines in self.totals.items()):

@@ -23,6 +23,7 @@ from labkit.loads.series import LoadSeries
 
 MAX_COLUMNS = 6
 MIN_WORKER_ROWS = 4  # the chart grows rather than show fewer
+MIN_SCALED_ROWS = 6  # the same with a scaler, whose later workers would vanish in a sum
 MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
 MIN_PANEL_WIDTH = 1.0
 MAX_GROWTH = 1.0
@@ -31,7 +32,7 @@ UNIT = "messages"
 SHORT_LABELS = {UNACKED: "unacked", OWN: "own queue", BRIEF: "brief tasks"}
 LEGEND: dict[str, Any] = {
     "frameon": False, "borderpad": 0, "borderaxespad": 0, "handlelength": 1.0, "handleheight": 0.9,
-    "handletextpad": 0.35, "columnspacing": 0.8,
+    "handletextpad": 0.35, "columnspacing": 0.8, "labelspacing": 0.1,
 }  # fmt: skip
 
 COLUMN_GAP = 0.14
@@ -90,13 +91,18 @@ class LoadChart(Chart):
             pair for pair in options if _legend_width(pair[0], look) + width_of(pair[1], look.size) <= room
         ]
         styles, source = fitting[0] if fitting else options[-1]
+        if content.teams and not fitting:
+            # The legend and the source each have a line to themselves.
+            styles = content.styles if _legend_width(content.styles, look) <= room else short
+            source = next((text for text in content.sources() if width_of(text, look.size) <= room), source)
         bottom = LINE_GAP if fitting else LINE_GAP + look.line
         place = self.dpi_scale_trans
         style = look.tight_text_style(color=GREY, ha="right", va="bottom", transform=place)
         self.text(PAD + room, LINE_GAP, source, **style)
+        legend_lines = 1 if _legend_width(styles, look) <= room or not content.teams else 2
         self.legend(
             handles=[style.in_key() for style in styles],
-            ncols=max(len(styles), 1),
+            ncols=max(math.ceil(len(styles) / legend_lines), 1),
             loc="lower left",
             bbox_to_anchor=(PAD, bottom),
             bbox_transform=place,
@@ -104,7 +110,7 @@ class LoadChart(Chart):
             prop={"family": list(look.font), "size": look.size},
             **LEGEND,
         )
-        return bottom + look.line + LINE_GAP / 2
+        return bottom + legend_lines * look.line + LINE_GAP / 2
 
 
 def draw_on(
@@ -173,6 +179,8 @@ class _Grid:
         self.columns = math.ceil(len(headings) / self._tiers)
         line = content.look.line
         min_height = min(content.height_for(len(content.workers)), content.height_for(MIN_WORKER_ROWS))
+        if content.teams and len(content.workers) <= MIN_SCALED_ROWS and not figsize:
+            min_height = content.height_for(len(content.workers))
         self._ticks_height = line + LINE_GAP
         self._heading_height = line if any(headings) else 0.0
         growth = min(MAX_GROWTH, SCREEN_HEIGHT - max_height)
@@ -190,8 +198,9 @@ class _Grid:
             self.has_room = self.height >= min_height and self.width >= MIN_PANEL_WIDTH * content.look.zoom
             if is_last:
                 break
+            overhang = 0.0 if content.teams else COLUMN_GAP / 3
             self.headings, self.heading_weight = _wrapped(
-                headings, (self.width + COLUMN_GAP / 3) / content.look.zoom
+                headings, (self.width + overhang) / content.look.zoom
             )
             self._heading_height = line * max(len(heading.splitlines()) for heading in self.headings)
             share = len(headings) * self.width / figure_width

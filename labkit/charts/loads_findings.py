@@ -14,6 +14,10 @@ from labkit.loads import patterns, total
 from labkit.loads.curve import Curve, Peak
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import uneven_load
+from labkit.results import cost, scaling_causes
+from labkit.results.explanation import scaler_causes
+from labkit.results.phrases import capitalized, quoted
+from labkit.results.strategy_result import Result
 
 MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second
@@ -66,7 +70,12 @@ def _sampling_problem(run: ChartInput, series: LoadSeries) -> str:
     joined_at = min((curve.begins_at for curve in series.workers.values()), default=series.duration)
     left_at = max((curve.gone_at or series.duration for curve in series.workers.values()), default=0.0)
     was_down = any(not sample.loads and not sample.api_depth for sample in run.loads.samples[2:])
-    if _known_seconds(series) < (left_at - joined_at - run.facts.downtime) / 4 and not was_down:
+    connected = left_at - joined_at
+    if run.facts.scaling is not None:
+        connected = max(map(_present_seconds, series.workers.values()), default=0.0)
+    if _known_seconds(series) < (connected - run.facts.downtime) / 4 and not was_down:
+        if run.facts.scaling is not None:
+            return "The API has little data on the workers. It takes a moment to report on each new one."
         if len(series.workers) < len(run.facts.workers) or any(
             curve.gone_at for curve in series.workers.values()
         ):
@@ -80,6 +89,10 @@ def _sampling_problem(run: ChartInput, series: LoadSeries) -> str:
     return ""
 
 
+def _present_seconds(curve: Curve) -> float:
+    return curve.known_seconds + sum(end - start for start, end in curve.gaps)
+
+
 def _all_poll(run: ChartInput) -> bool:
     """Return True if every worker is a program that polls."""
     polling = {notice.program for notice in run.facts.ledger.notices if notice.kind is NoticeKind.POLLS}
@@ -88,6 +101,8 @@ def _all_poll(run: ChartInput) -> bool:
 
 def finding(run: ChartInput, series: LoadSeries) -> str:
     """Return the most telling thing that the numbers prove, as a title."""
+    if run.facts.scaling is not None:
+        return capitalized(_scaler_mistake(run) or scaler_causes.team_size(run.facts))
     if not series.workers:
         return _no_workers(series)
     # Unlike the curves, these two findings rest on the totals.
@@ -106,6 +121,8 @@ def finding(run: ChartInput, series: LoadSeries) -> str:
 def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     """Return a title that compares the highest load of a single worker in each run."""
     names = [f"“{name}”" for name in run_names(runs)]
+    if title := _teams(runs, names):
+        return title
     is_whole = all(course.queues for course in series)
     peaks = map(_peak_load if is_whole else _held_peak, runs, series)
     visible = []
@@ -122,6 +139,30 @@ def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
         return "The API can't see the load of workers that use auto_ack"
     where = f"with {hidden[0]}" if len(hidden) == 1 else f"in {len(hidden)} of the {len(runs)} runs"
     return f"The API can't see the load {where}, because of auto_ack"
+
+
+def _teams(runs: Sequence[ChartInput], names: Sequence[str]) -> str:
+    """Return a title about the workers of several runs, or "" if none of the runs had a scaler."""
+    if all(run.facts.scaling is None for run in runs):
+        return ""
+    named = zip(runs, names, strict=True)
+    for run, name in sorted(named, key=lambda pair: -len(pair[0].history.scaler_kills)):
+        if mistake := _scaler_mistake(run):
+            return f"With {name}, {mistake}"
+    peaks = [run.facts.once(cost.peak_workers) for run in runs]
+    if min(peaks) == max(peaks):
+        return f"{'Both runs' if len(runs) == 2 else 'All runs'} peaked at {plural(peaks[0], 'worker')}"
+    fewest = names[peaks.index(min(peaks))]
+    most = names[peaks.index(max(peaks))]
+    return f"Peak workers: {min(peaks):,} with {fewest} and {max(peaks):,} with {most}"
+
+
+def _scaler_mistake(run: ChartInput) -> str:
+    """Return what the run's scaler got wrong, as a clause; "" if nothing stands out."""
+    if kills := scaler_causes.kills(run.facts):
+        return kills
+    result = Result.from_run(run.run)
+    return scaling_causes.of_scaling(result).removeprefix(f"With {quoted(result.name)}, ")
 
 
 def _auto_ack_workers(run: ChartInput) -> list[str]:
@@ -165,6 +206,9 @@ def description(run: ChartInput, series: LoadSeries) -> str:
         if name in series.own:
             queue = f"{holder}'s own queue"
             sentences.append(_in_words(run, series.own[name], queue, queue, "ready message"))
+    if run.facts.scaling is not None:
+        clauses = [scaler_causes.team_size(run.facts), _scaler_mistake(run)]
+        sentences[:0] = [f"{capitalized(clause)}." for clause in clauses if clause]
     if not series.workers:
         sentences.append("There is no data for any worker.")
     if not series.queues and series.ready.steps:
@@ -182,9 +226,12 @@ def _in_words(run: ChartInput, curve: Curve, holder: str, subject: str, noun: st
     peak = next(step for step in curve.steps if step.value == curve.peak)
     last = f"{curve.steps[-1].value:,}" if curve.steps[-1].value else "none"
     missed = "" if curve.real_peak.is_exact else " or more"
+    ending = f"had {last} in the last report"
+    if any(start <= curve.times[-1] < end for start, end in curve.absences):
+        ending = "wasn't running at the end"
     return (
         f"{subject} peaked at {plural(peak.value, noun)}{missed}, first reported after"
-        f" {run.facts.time_text(peak.start)}, and had {last} in the last report."
+        f" {run.facts.time_text(peak.start)}, and {ending}."
     )
 
 

@@ -15,10 +15,13 @@ from labkit.charts.chart_input import ChartInput
 from labkit.charts.colours import ALARM, COAL, GREY, INK, LIGHT_BLUE, OCHRE, PAPER, SHADE, SKY
 from labkit.charts.loads_findings import acks_early
 from labkit.charts.loads_scale import Band, Scale
+from labkit.charts.loads_team import Team, spaced
 from labkit.charts.loads_text import count_prefix
 from labkit.charts.look import Look
+from labkit.charts.team_marks import RUNNING, STARTING
 from labkit.charts.text_metrics import width_of
-from labkit.loads.curve import Period, Step
+from labkit.charts.timeline_styles import CROSS
+from labkit.loads.curve import Period, Step, merged
 from labkit.loads.rows import Row
 from labkit.loads.series import LoadSeries
 
@@ -27,6 +30,9 @@ OWN = Style("ready in its own queue", SKY, edge=colours.READY)
 READY = Style("ready", LIGHT_BLUE, edge=colours.READY)
 NO_DATA = Style("no data", "none", "///", edge=SHADE)
 BRIEF = Style("brief tasks between reports", "none", "....", edge=OCHRE)
+INTERRUPTED = Style("interrupted", colours.TROUBLE, marker=CROSS["marker"])
+CROSS_SIZE = 0.8  # lines of text
+CROSS_DISTANCE = 1.2  # times their size, so that the load shows between them
 TEXT_GAP = 0.06
 BRIEF_HEIGHT = 0.06
 OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
@@ -55,14 +61,17 @@ def styles_in(rows: Sequence[Row]) -> list[Style]:
 class LoadPanel:
     """Axes with a ``scale`` for their rows and a time axis on which ``seconds`` take up ``width``."""
 
-    def __init__(self, axes: Axes, scale: Scale, seconds: float, width: float, look: Look) -> None:
+    def __init__(
+        self, axes: Axes, scale: Scale, seconds: float, width: float, look: Look, team: Team | None = None
+    ) -> None:
         self._axes = axes
         self._scale = scale
         self._seconds = seconds
         self._look = look
+        self._team = team
         self._seconds_per_inch = seconds / width
         self._is_wide = width >= MIN_NUMBERED_PANEL
-        self._labeled: dict[Band, list[Period]] = {band: [] for band in scale.bands}
+        self._labeled: dict[Band, list[Period]] = {band: [] for band in scale.all_bands}
 
     def draw(self, run: ChartInput, series: LoadSeries, rows: Sequence[Row]) -> None:
         """Draw the rows, with whichever labels have room."""
@@ -78,7 +87,7 @@ class LoadPanel:
         baselines = []
         for row, band in zip(rows, self._scale.bands, strict=True):
             if not row.held and not row.ready:
-                self._remark(band, (0, end), ["n/a"], style="italic")
+                self._remark(band, (0, end), self._words_for_missing(row), style="italic")
                 continue
             gaps = [*row.gaps, (series.duration, end)] if end > series.duration else row.gaps
             shapes[NO_DATA] += self._boxes(band, gaps, band.height - TEXT_GAP)
@@ -88,7 +97,7 @@ class LoadPanel:
                 shapes[OWN if row.held else READY] += self._areas(band, row.total.steps)
             baselines += [self._level(band.base, step.start, step.end) for step in row.complete.steps]
             self._label_row(run, series, row, band)
-        levels = {*self._scale.ticks(self._look.line), *(band.base for band in self._scale.bands)}
+        levels = {*self._scale.ticks(self._look.line), *(band.base for band in self._scale.all_bands)}
         self._add_lines(
             [self._level(height, 0, end) for height in levels], linewidth=0.7, alpha=0.2, zorder=2
         )
@@ -98,7 +107,9 @@ class LoadPanel:
             if polygons:
                 areas = PolyCollection(polygons, label=style.label, clip_on=False, **outline)
                 self._axes.add_collection(areas, autolim=False)
-        if self._remark(self._scale.bands[0], (end, self._seconds), ["run ended", ""], at=end):
+        if self._team is not None:
+            self._draw_team(self._team, rows)
+        if self._remark(self._scale.all_bands[0], (end, self._seconds), ["run ended", ""], at=end):
             top = self._scale.height / self._scale.unit
             self._add_lines([[(end, 0), (end, top)]], linestyle=":", linewidth=1.2, zorder=0.7)
 
@@ -114,12 +125,12 @@ class LoadPanel:
         self._axes.set_yticks([height / scale.unit for height in ticks], numbers, **muted)
         middles = [
             band.base + max(band.top * band.unit, (name.count("\n") + 1) * self._look.line) / 2
-            for band, name in zip(scale.bands, names, strict=True)
+            for band, name in zip(scale.all_bands, names, strict=True)
         ]
         self._axes.yaxis.remove_overlapping_locs = False
         style = self._look.tight_text_style(va="center", color=self._look.color(INK))
         self._axes.set_yticks([middle / scale.unit for middle in middles], names, minor=True, **style)
-        spines = [[(0.0, self._y(band, 0)), (0.0, self._y(band, band.top))] for band in scale.bands]
+        spines = [[(0.0, self._y(band, 0)), (0.0, self._y(band, band.top))] for band in scale.all_bands]
         self._add_lines(spines, linewidth=1, zorder=2)
 
     def write_totals(self, rows: Sequence[Row], totals: Mapping[str, list[str]]) -> None:
@@ -129,6 +140,64 @@ class LoadPanel:
             if row.kind == "worker" and row.name in totals:
                 style = self._look.tight_text_style(va="bottom", transform=place, linespacing=1.15)
                 self._axes.text(self._seconds, self._y(band, 0), "\n".join(totals[row.name]), **style)
+
+    # --- the workers' comings and goings -----------------------------------------------------
+
+    def _draw_team(self, team: Team, rows: Sequence[Row]) -> None:
+        """Draw the number of workers, and in the workers' rows, when they were there and what was interrupted."""
+        top = self._scale.all_bands[0]
+        shapes = {STARTING: self._areas(top, team.sizes), RUNNING: self._areas(top, team.connected)}
+        for row, band in zip(rows, self._scale.bands, strict=True):
+            # The ground fills its row, so that its height can't be mistaken for a load.
+            height = band.height - TEXT_GAP
+            shapes[STARTING] += self._boxes(band, team.starting(row.workers), height)
+            shapes[RUNNING] += self._boxes(band, team.running(row.workers), height)
+            self._mark_interruptions(band, [time for name, time in team.interruptions if name in row.workers])
+        for style, polygons in shapes.items():
+            look: dict[str, Any] = {
+                "facecolor": style.colour,
+                "edgecolor": STARTING.edge,
+                "linewidth": OUTLINE,
+            }
+            areas = PolyCollection(polygons, label=style.label, clip_on=False, zorder=0.6, **look)
+            self._axes.add_collection(areas, autolim=False)
+        self._label_team(team, top)
+
+    def _mark_interruptions(self, band: Band, times: Iterable[float]) -> None:
+        size = CROSS_SIZE * self._look.line
+        shown = spaced(times, CROSS_DISTANCE * size * self._seconds_per_inch)
+        if shown:
+            heights = [
+                (band.base + min(band.height - TEXT_GAP, 2 * self._look.line) / 2) / self._scale.unit
+            ] * len(shown)
+            look = {"markersize": 72 * size / self._look.zoom, "markeredgewidth": OUTLINE, **CROSS}
+            self._axes.plot(
+                shown,
+                heights,
+                label=INTERRUPTED.label,
+                zorder=3,
+                clip_on=False,
+                scalex=False,
+                scaley=False,
+                **look,
+            )
+
+    def _label_team(self, team: Team, band: Band) -> None:
+        """Write the peak inside its longest stretch, or else above it, if there is room."""
+        peaks = merged((step.start, step.end) for step in team.sizes if step.value == team.peak)
+        start, end = max(peaks, key=lambda period: period[1] - period[0], default=(0.0, 0.0))
+        height = team.peak * band.unit
+        line = self._look.line
+        if height >= line:
+            self._remark(band, (start, end), [f"{team.peak:,}"], lift=height - 1.15 * line, color=INK)
+        elif band.height - height >= line:
+            self._remark(band, (start, end), [f"{team.peak:,}"], lift=height, color=INK)
+
+    def _words_for_missing(self, row: Row) -> list[str]:
+        """Return what to write in a row for which this run has no curve."""
+        if self._team is None or not self._team.is_scaled or not row.workers:
+            return ["n/a"]
+        return [] if self._team.starting(row.workers) else ["not started", "n/a"]
 
     # --- shapes ------------------------------------------------------------------------------
 
@@ -181,7 +250,8 @@ class LoadPanel:
                 self._remark(band, (step.start, step.end), zero)
             elif has_numbers:
                 self._number(row, band, step)
-        for gap in row.gaps:
+        # A label would hide the marks of a worker that comes and goes.
+        for gap in row.gaps if self._team is None else ():
             if not any(step.value and step.start < gap[1] and gap[0] < step.end for step in row.total.steps):
                 self._remark(band, gap, [NO_DATA.label], bbox=self._backdrop())
 
@@ -268,7 +338,7 @@ class LoadPanel:
 
 def numbers_width(scale: Scale, look: Look) -> float:
     """Return the width that the y-axis takes without the names."""
-    return width_of(f"{max(band.top for band in scale.bands):,}", look.size) + 3 * TEXT_GAP
+    return width_of(f"{max(band.top for band in scale.all_bands):,}", look.size) + 3 * TEXT_GAP
 
 
 def _words_for_zero(run: ChartInput, series: LoadSeries, row: Row) -> list[str]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from labkit.loads.rows import Row
@@ -23,6 +23,7 @@ MIN_GAIN = 1.5  # how much higher the workers' messages must become to justify a
 MIN_ROW = 1.15
 CAPTIONED_ROW = 2.2  # with this much for each row, there is room to add up scattered pauses
 TICK_DISTANCE = 2.0
+TEAM_GAP = 0.45  # below the band that counts workers
 TIGHT = (MIN_ROW, 0.3)  # the least height of a row, and the gap above its peak
 ROOMY = (1.8, 0.9)  # with space for a zero on each row's axis
 ROOMY_ROW = 3.0  # with this much for each row, they are tight only if that makes a single message readable
@@ -39,11 +40,26 @@ class Band(NamedTuple):
 
 @dataclass(frozen=True)
 class Scale:
-    """The ``bands`` of a panel from top to bottom, and the height of one message at a worker."""
+    """The ``bands`` of a panel from top to bottom, and the height of one message at a worker.
+
+    ``team`` is a band above the others that counts workers, if the panel has one. It is part of the ``height``.
+    """
 
     bands: list[Band]
     unit: float
     height: float
+    team: Band | None = None
+
+    @property
+    def all_bands(self) -> list[Band]:
+        """The ``team`` and the ``bands``, from top to bottom."""
+        return self.bands if self.team is None else [self.team, *self.bands]
+
+    def with_team(self, height: float, peak: int, line: float) -> Scale:
+        """Return a scale that is higher by ``height``, which goes to a band for up to ``peak`` workers."""
+        gap = TEAM_GAP * line
+        band = Band(self.height + gap, height - gap, (height - 1.5 * gap) / max(peak, 1), peak)
+        return replace(self, height=self.height + height, team=band)
 
     @property
     def is_uniform(self) -> bool:
@@ -52,11 +68,11 @@ class Scale:
 
     def ticks(self, line: float) -> dict[float, int]:
         """Return the numbers on the y-axis by their height, at least one ``line`` of text apart."""
-        tall = [band for band in self.bands if band.top * band.unit >= line / 2]
+        tall = [band for band in self.all_bands if band.top * band.unit >= line / 2]
         tops = {band.base + band.top * band.unit: band.top for band in tall}
-        zeros = {band.base: 0 for band in self.bands}
+        zeros = {band.base: 0 for band in self.all_bands}
         between: dict[float, int] = {}
-        for band in self.bands:
+        for band in self.all_bands:
             step = _round_step(TICK_DISTANCE * line / band.unit)
             between |= {band.base + value * band.unit: value for value in range(step, band.top, step)}
         ticks: dict[float, int] = {}

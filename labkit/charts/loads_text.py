@@ -37,11 +37,13 @@ def interruption(run: ChartInput) -> str:
         return "a broker restart"
     loads = run.loads.final.values()
     # Without the lab's record, a reconnect still shows as a closed channel of a worker that is there.
-    if run.facts.reconnected or any(load.stale and not run.loads.is_gone(load) for load in loads):
+    is_back = any(load.stale and not run.loads.is_gone(load) for load in loads)
+    # A scaler's new workers take over the names of those that have left.
+    if run.facts.reconnected or (is_back and run.facts.scaling is None):
         return "a reconnect"
     behind = [load for load in loads if not load.late and _is_behind(run, load)]
     if any(load.stale for load in behind):
-        return DISCONNECT
+        return DISCONNECT if run.facts.scaling is None else "workers left"
     if behind and (not run.loads.settled or any(load.at_least for load in behind)):
         return "a delay in the broker's statistics"
     return ""
@@ -139,7 +141,8 @@ def sentence(run: ChartInput) -> str:
         for name in gone
         if name in records and records[name].probed and records[name].state == "connected"
     ]
-    if left := [called(name) for name in gone if name not in connected]:
+    left = [called(name) for name in gone if name not in connected]
+    if left and run.facts.scaling is None:
         sentences.append(f"{some(left, MOST_NAMED)} disconnected before the run ended.")
     if connected:
         sentences.append(f"{some(list(map(called, connected)), MOST_NAMED)} had no open channel at the end.")

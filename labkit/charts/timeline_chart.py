@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import overload
@@ -17,6 +17,7 @@ from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names,
 from labkit.charts.colours import GREY
 from labkit.charts.comparison_timeline import draw_bands
 from labkit.charts.target import AnyAxes, Surface, Target, axes_in, render
+from labkit.charts.team_marks import KILL_LABEL, has_scaler, team_styles
 from labkit.charts.text_metrics import LARGE, fit, names_in, width_of
 from labkit.charts.time_scale import SHORT_TIME_LABEL, TIME_LABEL, TimeScale
 from labkit.charts.timeline_ink import pooling_note
@@ -144,7 +145,7 @@ def _draw(runs: list[ChartInput], target: Target) -> Surface:
     for panel, history, rows in zip(panels, histories, layout.rows, strict=True):
         timelines.append(TimelineRows(panel, history, rows))
     for run_timeline in timelines:
-        run_timeline.draw(with_row_notes=not target.axes)
+        run_timeline.draw(with_row_notes=not target.axes, with_stints=has_scaler(histories))
         if target.axes or target.format.figsize:
             _refit_labels(chart, run_timeline, time_scale, axis_end)
     if isinstance(chart, Chart):
@@ -349,19 +350,22 @@ def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> 
     return title
 
 
-def _key(histories: Iterable[RunHistory]) -> list[Style | Line2D]:
+def _key(histories: Sequence[RunHistory]) -> list[Style | Line2D]:
     """Return the entries of the key; styles that look the same share one. None if all tasks were simply done."""
     used, crashes = set(), []
     for each in histories:
         used |= styles_in(each)
         crashes += [crash_label(each, name, at) for name, at in each.crashes]
+        if each.scaler_kills:
+            crashes.append(KILL_LABEL)
     found: dict[Style, list[str]] = {}
     for name, style in STYLES.items():
-        if name in used and used != {"finished"}:
+        if name in used and (used != {"finished"} or has_scaler(histories)):
             found.setdefault(replace(style, label=""), []).append(style.label)
     entries: list[Style | Line2D] = [
         replace(style, label=" / ".join(labels)) for style, labels in found.items()
     ]
+    entries += team_styles(histories)
     if crashes:
         entries.append(Line2D([], [], label=" / ".join(sorted(set(crashes))), markersize=13, **CROSS))
     return entries

@@ -15,6 +15,7 @@ from matplotlib.collections import LineCollection
 from labkit.base.words import listed, plural
 from labkit.charts.chart import BROKER_DOWN, Panel, Style
 from labkit.charts.colours import ALARM, GREY, PALE, PAPER, ink_on
+from labkit.charts.team_marks import draw_stints
 from labkit.charts.text_metrics import width_of
 from labkit.charts.timeline_ink import Bars, draw_bars, pool_thin_bars, widened
 from labkit.charts.timeline_styles import CROSS, PAUSED, STYLES, style_of, waited
@@ -108,15 +109,17 @@ class TimelineRows:
         for span in history.spans:
             self.spans[span.worker].append(span)
 
-    def draw(self, with_row_notes: bool = True) -> None:
-        """Draw everything. The notes below the rows are optional, because they need a wide panel."""
+    def draw(self, with_row_notes: bool = True, with_stints: bool = False) -> None:
+        """Draw everything. The notes below the rows are optional, because they need a wide panel.
+
+        ``with_stints`` replaces the line that shows a connected worker with a ground that also shows its startup.
+        """
         history, by_style = self.history, dict[str, list[Span]]()
-        lines = [
-            [(max(start, 0), y), (stop, y)]
-            for name, start, stop in history.connected
-            for y in self._line_heights(name)
-        ]
-        self.panel.add_collection(LineCollection(lines, colors=PALE, linewidths=1.5, zorder=0.5))
+        if with_stints:
+            edges = {name: (row.lanes[0][0], row.lanes[-1][1]) for name, row in self.rows.items()}
+            draw_stints(self.panel, history, edges)
+        else:
+            self._draw_connections()
         for start, stop in history.downtimes:
             self.panel.axvspan(start, stop, zorder=0, **BROKER_DOWN)
         for blind_spot in history.blind_spots[:MOST_LABELS]:
@@ -152,6 +155,14 @@ class TimelineRows:
         self._draw_incidents()
         for where, at, gap, texts, look in () if self.low else self._notes():
             self._write_beside(where, at, gap, texts, look)
+
+    def _draw_connections(self) -> None:
+        lines = [
+            [(max(start, 0), y), (stop, y)]
+            for name, start, stop in self.history.connected
+            for y in self._line_heights(name)
+        ]
+        self.panel.add_collection(LineCollection(lines, colors=PALE, linewidths=1.5, zorder=0.5))
 
     def _line_heights(self, worker: str) -> list[float]:
         """Return where the lines go that show a connected worker: one for each slot of a small pool, or else one."""
@@ -190,6 +201,10 @@ class TimelineRows:
             else:
                 x = max(at, min(at + half, self.reach - half))  # after the bar that the crash has ended
                 self.panel.plot(x, self.rows[name].middle, markersize=size, zorder=5, clip_on=False, **CROSS)
+        for name, at in self.history.scaler_kills:
+            self.panel.plot(
+                at, self.rows[name].middle, markersize=size * 0.75, zorder=5, clip_on=False, **CROSS
+            )
         closures, half = self.history.closures, LOWEST_ROW / 2 / self.scale
         middles = np.array([self.rows[one.name].middle for one in closures])
         line: dict[str, Any] = {"colors": ALARM, "linewidth": 3, "zorder": 5, "clip_on": False}

@@ -12,6 +12,7 @@ from labkit.charts.trouble_text import crash_word, early_ack_note, pause_word, p
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.lab_actions import Action
+from labkit.results.explanation import scaler_causes
 from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run import warning
@@ -48,6 +49,8 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
         if len(names) > 1:
             return _clauses(f"{len(names)} workers lost their connections", _repeats(history))
         return _clauses(f"{called(names[0])}'s connection dropped", _repeats(history))
+    if history.scaler_kills:
+        return _scaler_title(history)
     if len({name for name, _ in history.left}) == 1:
         name, at = history.left[-1]
         if after := _redelivered(history.redelivered_since(at)):
@@ -135,6 +138,14 @@ def _crash_title(history: RunHistory, crashed: Sequence[str], brief: bool) -> st
     if brief and (stranded := counts.waiting + counts.in_flight):
         return f"{who}, and {_share_was(stranded, counts.total)} left unfinished"
     return _clauses(f"{who}, but nothing was lost", _repeats(history))
+
+
+def _scaler_title(history: RunHistory) -> str:
+    kills = capitalized(scaler_causes.kills(history.facts))
+    counts = history.facts.counts
+    if stranded := counts.waiting + counts.in_flight:
+        return f"{kills}, and {_share_was(stranded, counts.total)} left unfinished"
+    return _clauses(kills, _repeats(history))
 
 
 def _title_without_trouble(history: RunHistory, brief: bool) -> str:
@@ -276,6 +287,8 @@ def _idle(history: RunHistory) -> str:
     active = history.active_workers
     if unused := [called(name) for name in history.workers if name not in active]:
         return f"{some(unused, 3)} received no tasks"
+    if history.facts.scaling is not None:
+        return ""  # a share of the time would seem to include the time in which they weren't running
     if history.facts.conditions.any_pool(names):
         return f"the slots of {some(idle, 3)} were {'empty' if history.any_foreign else 'idle'} {share:.0%} of the time"
     if history.any_foreign:
@@ -326,6 +339,8 @@ def _group_work(history: RunHistory, evidence: Evidence, names: Sequence[str]) -
     elif len(names) > 1:
         tasks += " each"
     time = f"{value_range(shares, '.0%')} of the time"
+    if history.facts.scaling is not None:
+        time += " while connected"
     was = "was" if len(names) == 1 else "were"
     if not any(counts) and not any(shares) and evidence is Evidence.WORK:
         return f"{who} {was} idle"
@@ -396,7 +411,7 @@ def _outcomes(history: RunHistory) -> Iterator[str]:
         yield f"{_named_tasks_were(history, redelivered)} redelivered{caveat}."
     if history.lost:
         yield f"{_named_tasks_were(history, history.lost)} lost."
-    elif (history.crashes or history.downtimes) and not counts.handed_over:
+    elif (history.crashes or history.scaler_kills or history.downtimes) and not counts.handed_over:
         yield f"{_nothing_lost(history).capitalize()}."
     yield from unobserved(history)
     yield from _done_twice(history)

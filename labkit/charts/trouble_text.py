@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from labkit.base.words import called, some
 from labkit.ledger import Kind
+from labkit.results.explanation import scaler_causes
 from labkit.results.intervention_text import by_the_lab, lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run_history import RunHistory
@@ -61,6 +62,8 @@ def trouble(history: RunHistory, end: float) -> Iterator[str]:
         yield f"{capitalized(deeds)}."
     for down, up in history.downtimes:
         yield f"The broker was down {period(history, down, up)}."
+    if history.scaler_kills:
+        yield f"{capitalized(scaler_causes.kills(history.facts))}."
     time_text = history.facts.time_text
     if found := [f"{what} at {time_text(at)}{why}" for at, what, why in disconnects(history, end)]:
         sentence = f"{some(found, MOST_NAMED)}."

@@ -54,6 +54,7 @@ class Curve:
         real_peak: What the API's numbers prove about the highest value, including the moments between its reports.
         ceilings: For each value, the most that a worker can have held since the previous one; None if that's unknown.
         brief: The periods in which a worker received and answered messages that were gone by the next report.
+        absences: The periods in which a worker is known not to have been there. They have neither steps nor gaps.
     """
 
     times: Sequence[float]
@@ -63,6 +64,7 @@ class Curve:
     real_peak: Peak = Peak()
     ceilings: Sequence[int | None] = ()
     brief: Sequence[Period] = ()
+    absences: Sequence[Period] = ()
 
     @cached_property
     def peak(self) -> int:
@@ -80,14 +82,20 @@ class Curve:
                 steps[-1] = steps[-1]._replace(end=end)
             else:
                 steps.append(Step(start, end, value))
-        return steps
+        if not self.absences:
+            return steps
+        return [
+            Step(start, end, step.value)
+            for step in steps
+            for start, end in without(step.start, step.end, self.absences)
+        ]
 
     @property
     def certain_steps(self) -> list[Step]:
         """The steps, without the parts of a zero that lie in or just between ``brief`` periods."""
         steps: list[Step] = []
         for step in self.steps:
-            parts = [(step.start, step.end)] if step.value else _without(step.start, step.end, self.brief)
+            parts = [(step.start, step.end)] if step.value else without(step.start, step.end, self.brief)
             shortest = min(MIN_GAP, step.end - step.start)
             steps += [Step(start, end, step.value) for start, end in parts if end - start >= shortest]
         return steps
@@ -96,7 +104,8 @@ class Curve:
     def gaps(self) -> list[Period]:
         """The periods without a number, from when a worker may have connected until it was gone."""
         end = max(self.times, default=0.0) if self.gone_at is None else self.gone_at
-        return _without(self.begins_at, end, [(step.start, step.end) for step in self.steps])
+        known = [(step.start, step.end) for step in self.steps]
+        return without(self.begins_at, end, sorted([*known, *self.absences]))
 
     @property
     def known_seconds(self) -> float:
@@ -112,7 +121,9 @@ class Curve:
         """Return True if this sample has no number, although the worker or queue may have been there."""
         time = self.times[index]
         is_gone = self.gone_at is not None and time > self.gone_at
-        return self.values[index] is None and time >= self.begins_at and not is_gone
+        if self.values[index] is not None or time < self.begins_at or is_gone:
+            return False
+        return not any(start <= time < end for start, end in self.absences)
 
 
 def summed(curves: Sequence[Curve]) -> Curve:
@@ -144,7 +155,7 @@ def periods(times: Sequence[float]) -> list[Period]:
     return [(start if end - start <= longest else end, end) for start, end in pairs]
 
 
-def _without(start: float, end: float, excluded: Sequence[Period]) -> list[Period]:
+def without(start: float, end: float, excluded: Sequence[Period]) -> list[Period]:
     """Return what remains of a period without the ``excluded`` ones, which are in order and don't overlap."""
     starts = [start, *(max(until, start) for _, until in excluded)]
     ends = [*(min(since, end) for since, _ in excluded), end]

@@ -28,6 +28,7 @@ class Row:
         ready: The ready messages of each queue in it. With neither, the run has no such worker or queue.
         hides_load: True if a zero says little, because of auto-ack or because own queues weren't recorded.
         role: What kind of queue it is, if the row has that queue's name.
+        workers: The names of the workers in this row.
     """
 
     name: str
@@ -36,6 +37,7 @@ class Row:
     ready: Sequence[Curve] = ()
     hides_load: bool = False
     role: str = ""
+    workers: Sequence[str] = ()
 
     @cached_property
     def unacknowledged(self) -> Curve:
@@ -67,6 +69,9 @@ class Row:
         """The share of the time in which a worker's load read zero, if that is hard to add up by eye; otherwise 0."""
         seconds = self.complete.known_seconds
         if self.kind != "worker" or self.hides_load or not self.total.peak or not seconds:
+            return 0.0
+        # Next to a worker that comes and goes, a share of the time would seem to include its absences.
+        if any(curve.absences for curve in self.held):
             return 0.0
         shares = [(step.end - step.start) / seconds for step in self.complete.steps if not step.value]
         return sum(shares) if max(shares, default=0) < NOTABLE_PAUSE <= sum(shares) else 0.0
@@ -133,13 +138,15 @@ def worker_rows(runs: Sequence[LoadSeries], names: Sequence[str], max_rows: int)
 def worker_row(run: LoadSeries, name: str) -> Row:
     """Return the row of one worker."""
     hides_load = not run.queues or (name in run.loads.final and run.loads.final[name].automatic > 0)
-    return Row(name, "worker", _among(run.workers, [name]), _among(run.own, [name]), hides_load)
+    return Row(
+        name, "worker", _among(run.workers, [name]), _among(run.own, [name]), hides_load, workers=[name]
+    )
 
 
 def others_row(run: LoadSeries, names: Sequence[str]) -> Row:
     """Return the row that adds up these workers."""
     held = _among(run.workers, names)
-    return Row(f"other {len(held):,}, summed", "others", held, _among(run.own, names))
+    return Row(f"other {len(held):,}, summed", "others", held, _among(run.own, names), workers=names)
 
 
 def _among(curves: Mapping[str, Curve], names: Iterable[str]) -> list[Curve]:

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import bisect
 import itertools
-from collections.abc import Sequence
+import math
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from labkit.loads.curve import Curve, Peak, Period, highest, merged, periods, summed
+from labkit.loads.curve import Curve, Peak, Period, highest, merged, periods, summed, without
 from labkit.loads.handover import find_handover
 from labkit.loads.load import Load, total
 from labkit.loads.loads import Depth, Loads, Sample
@@ -29,6 +30,8 @@ class LoadSeries:
         origin: When the first task was published, in seconds on the samples' clock. Times count from there, or from
             the first sample if it is None.
         scrolls: True if ``origin`` is only the left edge of a scrolling chart.
+        presence: If a scaler started and removed the workers, the periods in which each of them was connected, counting
+            from ``origin``. The API can't tell an absent worker from a silent one, and is slow to drop a channel.
 
     Attributes:
         lag: How old the API's numbers can be.
@@ -40,7 +43,14 @@ class LoadSeries:
         unconsumed: By queue, the ready messages that had no consumer, if other queues had one.
     """
 
-    def __init__(self, loads: Loads, origin: float | None = None, *, scrolls: bool = False) -> None:
+    def __init__(
+        self,
+        loads: Loads,
+        origin: float | None = None,
+        *,
+        scrolls: bool = False,
+        presence: Mapping[str, Sequence[Period]] | None = None,
+    ) -> None:
         samples = sorted(loads.samples, key=lambda sample: sample.time)
         self.loads = loads
         self.has_origin = origin is not None and not scrolls
@@ -57,13 +67,18 @@ class LoadSeries:
         # Runs from earlier releases only have the number of ready messages that the lab asked for over AMQP.
         self.ready_from_api = loads.statistics_age is not None
         self.ready = self._ready_curve(self.samples)
-        self.handover = None if scrolls else find_handover(loads)  # its totals would span many disconnects
+        self._presence = presence
+        # In a scrolling chart or a scaled run, its totals would span many disconnects.
+        self.handover = find_handover(loads) if presence is None and not scrolls else None
         self._first_counted = self._first_counted_delivery(self.samples)
         self._totals_are_complete = _has_complete_totals(loads)
         by_name = [{load.worker: load for load in sample.loads} for sample in samples]
-        names = dict.fromkeys(itertools.chain(loads.final, *by_name))
+        names = dict.fromkeys(itertools.chain(loads.final, *by_name, presence or ()))
         self.workers = {name: self._worker_curve(name, [row.get(name) for row in by_name]) for name in names}
         self.queues = queue_histories(samples)
+        if presence is not None:
+            # A scaler's workers share their queue, even if no sample shows two of them together.
+            self.queues = [replace(queue, owners=[]) for queue in self.queues]
         self.own = self._own_curves()
         self.shared: dict[str, Curve] = {}
         self.unconsumed: dict[str, Curve] = {}
@@ -161,11 +176,22 @@ class LoadSeries:
             values[first_without] = requeued
             gone_at = self.times[first_without]
             real_peak = real_peak._replace(at_least=max(real_peak.at_least, requeued))
+        begins_at = self._begins_at(loads)
+        absences: list[Period] = []
+        if self._presence is not None:
+            absences = without(0.0, math.inf, self._presence.get(name, ()))
+            for start, end in absences:
+                for index in range(
+                    bisect.bisect_left(self.times, start), bisect.bisect_left(self.times, end)
+                ):
+                    values[index] = None
+            begins_at = 0.0
+            gone_at = None
         return Curve(
             self.times,
             values,
             gone_at,
-            begins_at=self._begins_at(loads),
+            begins_at=begins_at,
             real_peak=real_peak,
             # With automatic acknowledgement, the broker has no idea how many tasks a worker is holding.
             ceilings=[
@@ -173,6 +199,7 @@ class LoadSeries:
                 for reading, load, value in zip(found, shown, values, strict=True)
             ],
             brief=self._brief_periods(found, values),
+            absences=absences,
         )
 
     def _readings(self, loads: Sequence[Load | None]) -> list[Reading | None]:
