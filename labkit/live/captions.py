@@ -29,6 +29,7 @@ ELSEWHERE = {
 }
 TROUBLE = {
     "crashed": "crashed",
+    "killed": "{were} killed by the scaler",
     "connection lost": "disconnected unexpectedly",
     "disconnected": "disconnected",
     "reconnecting": "{be} reconnecting",
@@ -57,13 +58,14 @@ def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) 
         sentences = [f"{', '.join(parts)}."]
     if state.broker_down:
         sentences.append("The lab is restarting RabbitMQ." if "" in state.causes else "RabbitMQ is down.")
-    causes = {name: cause for name, cause in state.causes.items() if name}
+    causes = {name: cause for name, cause in state.causes.items() if name and not state.was_removed(name)}
     if causes:
         sentences.append(f"{capitalized(lab_did(causes.values()))}.")
     workers = [worker for worker in workers if worker["name"] not in causes]
     for status, words in TROUBLE.items():
         if names := [called(worker["name"]) for worker in workers if worker["status"] == status]:
-            sentences.append(f"{some(names, MAX_NAMED)} {words.format(be=_agree('is', len(names)))}.")
+            predicate = words.format(be=_agree("is", len(names)), were=_agree("was", len(names)))
+            sentences.append(f"{some(names, MAX_NAMED)} {predicate}.")
     return Totals(
         " ".join(sentences),
         tally.count(states.DONE) - skipped,

@@ -10,6 +10,7 @@ from labkit.lab.lanes import SEPARATOR
 from labkit.ledger import Ledger
 from labkit.results.about_values import as_mapping
 from labkit.results.run import Run
+from labkit.results.scaling import Scaling
 from labkit.tasks import Task
 
 MAX_COLORS = 6  # further groups share one color, as in the charts
@@ -24,6 +25,7 @@ class Dispatch:
     single_active: bool = False  # its queues have a single active consumer
     speeds: Mapping[str, float] = field(default_factory=dict)  # by worker
     speed_up: float = 1.0  # the workload's seconds per real second
+    scaling: Scaling | None = None  # the record of its scaler so far, with the ledger's times
 
     @classmethod
     def of(cls, run: Run) -> Dispatch:
@@ -31,10 +33,11 @@ class Dispatch:
         arguments = as_mapping(run.about.get("queue_arguments"))
         single_active = has_single_active_consumer(arguments.values())
         conditions = run.facts.conditions
+        scaling = Scaling.from_about(run.about.get("scaling"))
         # The picture shows one speed for the whole run.
         if any(speed_factor(fault.kind) != 1 for fault in run.facts.faults):
-            return cls(single_active, speed_up=conditions.speed_up)
-        return cls(single_active, conditions.final_speeds, conditions.speed_up)
+            return cls(single_active, speed_up=conditions.speed_up, scaling=scaling)
+        return cls(single_active, conditions.final_speeds, conditions.speed_up, scaling)
 
 
 def has_single_active_consumer(queue_arguments: Iterable[object]) -> bool:

@@ -19,7 +19,7 @@ def all_histories(state: RunState) -> list[tuple[str, str]]:
     """Return the label and the history (HTML) of every task, by its number; nothing for a large run."""
     if len(state.state) > MAX_TASKS or state.event_count > MAX_EVENTS:
         return []
-    histories = task_histories(state.ledger, state.ledger.task_ids()[: len(state.state)])
+    histories = task_histories(state.ledger, state.ledger.task_ids()[: len(state.state)], state.scaling)
     return [
         (state.label(number), replace(found, title=_title(state, number)).markup())
         for number, found in enumerate(histories.values())
@@ -49,6 +49,9 @@ def history(ledger: Ledger, task: int | str) -> str:
     try:
         if number is None:
             return task_history(ledger, wanted).markup()
-        return replace(task_history(ledger, ledger.task_id(number)), title=_title(state, number)).markup()
+        task_id = ledger.task_id(number)
+        return replace(
+            task_histories(ledger, [task_id], state.scaling)[task_id], title=_title(state, number)
+        ).markup()
     except UsageError as error:
         return html.escape(str(error))

@@ -17,6 +17,7 @@ from labkit.live.scene import LaneQueue, LaneWorker, Scene, Token
 from labkit.live.task_locations import WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load
+from labkit.results.cost import end_of_run
 from labkit.results.run import Run
 from labkit.results.tally import REJECTED, RETRYING, tally_of
 
@@ -78,7 +79,9 @@ class LanePicture(Picture):
         end = last_done if self._over else self.now
         clock = 0.0 if start is None else max(0.0, end - start)
         if self._final and self._run is not None:
-            clock = self._run.facts.times.total
+            facts = self._run.facts
+            # A scaler can keep a run going for long after the last task that finished.
+            clock = facts.times.total if facts.scaling is None else facts.once(end_of_run)
         outcome = self._finding()
         flaws = [outcome.text] if outcome.is_flaw else []
         if twice := len(self._tally.done_twice()):
@@ -174,6 +177,9 @@ class LanePicture(Picture):
             "note": self._note(worker),
         }
 
+    def _newcomer(self, name: str) -> LaneWorker:
+        return {**super()._newcomer(name), "bufferStrip": "", "trayStrip": "", "note": ""}
+
     def _note(self, worker: WorkerRecord) -> str:
         """Return what sets a worker apart, in a word or two."""
         subscription = self._routing.subscriptions.get(worker.name)
@@ -183,7 +189,8 @@ class LanePicture(Picture):
             notes.append(prefetch_by_queue(subscription, self._queues_of(subscription)))
         if subscription and (priority := priority_label(subscription, self._queues_of(subscription))):
             notes.append(priority)
-        if first_connections.get(worker.name, 0.0) > self._start_of_work() + LATE_START:
+        is_late = first_connections.get(worker.name, 0.0) > self._start_of_work() + LATE_START
+        if is_late and self.state.scaling is None:
             notes.append("joined")
         speeds = self._dispatch.speeds
         if worker.name in speeds and speeds[worker.name] != _usual(speeds.values()):

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import cached_property
 from itertools import islice
 from typing import Any
 
-from labkit.base.words import listed, prefetch_limit
+from labkit.base.words import listed, natural, prefetch_limit
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.ledger.lab_actions import Action
@@ -302,9 +303,17 @@ class Picture:
             if worker.connections
         ]
         known = {worker.name for worker in state.workers}
+        shown = {row["name"] for row in rows}
+        rows += [self._newcomer(name) for name in self._starting if name not in shown]
+        if state.scaling is not None:
+            rows.sort(key=lambda row: natural(row["name"]))
         return rows + [
             _unobserved(load) for name, load in loads.items() if name not in known and load.delivered
         ]
+
+    def _newcomer(self, name: str) -> WorkerRow:
+        """Return the row of a worker that is starting, under a name that no earlier worker had."""
+        return {**_unobserved(Load(name)), "status": "starting", "word": "done"}
 
     def _worker(
         self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks, load: Load | None
@@ -404,6 +413,8 @@ class Picture:
         )
 
     def _status(self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks) -> str:
+        if worker.state != "connected" and (status := self._scaler_status(worker)):
+            return status
         status = STATUS_WORDS.get(worker.status, worker.status)
         cause = self.state.causes.get(worker.name)
         if worker.state == "crashed" and cause is not None and cause.action is Action.STOP:
@@ -420,6 +431,26 @@ class Picture:
         if is_waiting and self._is_on_standby(worker):
             return "standby"
         return "" if self._final and is_waiting else status
+
+    def _scaler_status(self, worker: WorkerRecord) -> str:
+        """Return what the scaler is doing or has done with a name whose worker isn't connected; "" for nothing."""
+        if worker.name in self._starting:
+            return "starting"
+        if not self.state.was_removed(worker.name):
+            return ""
+        return "killed" if self.state.was_interrupted(worker) else "removed"
+
+    @cached_property
+    def _starting(self) -> list[str]:
+        """The workers that the scaler has asked for, and that haven't connected yet."""
+        if self.state.scaling is None or self._final:
+            return []
+        return [
+            shift.worker
+            for shift in self.state.scaling.shifts
+            if shift.requested <= self.now < shift.left
+            and not self.state.was_there(shift.worker, shift.requested)
+        ]
 
     def _finished(self, delivery: Delivery, log: WorkerLog) -> Token:
         look = "handed" if delivery.end == Kind.HANDED_OVER and delivery not in log.sent else "done"

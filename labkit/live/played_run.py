@@ -45,6 +45,11 @@ class PlayedRun:
         reported = [report.time for report in seen.reports]
         return [*reported, *seen.lost_in_restart.values(), *seen.gone_in_restart.values()]
 
+    def scaler_times(self) -> list[float]:
+        """Return when a scaler asked for a worker or saw one leave, which changes the picture without an event."""
+        shifts = () if self.state.scaling is None else self.state.scaling.shifts
+        return [time for shift in shifts for time in (shift.requested, shift.left) if time < self.work_end]
+
     def seek(self, seconds: float) -> None:
         """Move to a position, in seconds since recording began, without redrawing the picture."""
         seconds = min(max(float(seconds), self.began), self.length)
@@ -92,7 +97,7 @@ def _read_settings(run: Run) -> None:
     seen = observations_of(run.ledger)
     routing = run.ledger.routing
     queues = run.about.get("queues")
-    if "strategy" in run.about or run.facts.conditions.speed_up != 1:
+    if "strategy" in run.about or "scaling" in run.about or run.facts.conditions.speed_up != 1:
         seen.dispatch = Dispatch.of(run)
     # The model doesn't record which queue a task was in.
     if not seen.queues and not run.facts.conditions.simulated:

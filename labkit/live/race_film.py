@@ -92,7 +92,8 @@ def lane_film(run: Run, *, stopped: bool = False) -> LaneFilm:
     before = played.lane_at(math.nextafter(start, -math.inf))
     scenes = [{**before, "t": 0.0, "now": 0.0, "running": False}]
     max_scenes = min(MAX_LANE_SCENES, max(MIN_LANE_SCENES, MAX_EFFORT // max(1, workload.total)))
-    for clock in ticks([at - start for at in played.times if at >= start], max_scenes):
+    changes = sorted([*played.times, *played.scaler_times()])
+    for clock in ticks([at - start for at in changes if at >= start], max_scenes):
         if clock < length:
             scenes.append({**played.lane_at(start + clock), "t": round(LEAD_IN + clock, 3)})
     last = played.lane_at(math.inf)

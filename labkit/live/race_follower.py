@@ -19,6 +19,7 @@ from labkit.live.race_film import LaneFilm, finished_race, lane_film, last_lane,
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
 from labkit.results.run import Run
+from labkit.results.scaling import Scaling
 
 MAX_INTERVAL = 0.5  # seconds between two scenes during a run: without new ones the browser stops the clock
 MAX_CPU_SHARE = 0.04  # of one core; if drawing needs more, there are fewer scenes
@@ -83,7 +84,12 @@ class LaneFollower:
             single_active,
             {name: worker.speed for name, worker in follower.workers.items()},
             self._race.speed_up,
+            self._scaling(),
         )
+
+    def _scaling(self) -> Scaling | None:
+        scaler = self.lane._scaler
+        return None if scaler is None else scaler.record()
 
     def film(self) -> LaneFilm:
         """Return the lane's recording, as far as it got."""
@@ -93,9 +99,10 @@ class LaneFollower:
         film = {"title": race.title, "caption": race.description, "legend": self._workload.legend}
         if not self.ledger.task_ids():
             return {**film, "scenes": [{**self._empty_lane(final=True), "t": 0.0}]}
-        run = Run(
-            self.lane.strategy.label, self.ledger, about={"focus": race.focus, "speed_up": race.speed_up}
-        )
+        about: dict[str, Any] = {"focus": race.focus, "speed_up": race.speed_up}
+        if (scaling := self._scaling()) is not None:
+            about["scaling"] = scaling.to_about()
+        run = Run(self.lane.strategy.label, self.ledger, about=about)
         return {**lane_film(run, stopped=True), **film}
 
 

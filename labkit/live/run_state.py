@@ -16,6 +16,8 @@ from labkit.ledger.task_states import IN_FLIGHT, WAITING
 from labkit.live.observations import observations_of
 from labkit.live.worker_log import WorkerLog
 from labkit.results.facts import RunFacts
+from labkit.results.run_history import EXITS
+from labkit.results.scaling import Scaling
 from labkit.results.tally import Ending, Sightings, ending_of
 
 CLOCK_STARTS = frozenset((int(Kind.PUBLISHED), int(Kind.STARTED)))  # the first of these is 0 s on a chart
@@ -62,6 +64,7 @@ class RunState(TaskStates):
         # What the lab did to cause the latest change in each connection, by worker. The broker's name is "".
         self.causes: dict[str, Intervention] = {}
         self._connection_events: list[Event] = []
+        self._latest_events: dict[str, Event] = {}  # of each connection, by worker
         self._open: list[Delivery] = []
         self._reports_read = 0
         self._labels: dict[int, str] = {}
@@ -124,10 +127,11 @@ class RunState(TaskStates):
             note = self.ledger.notes.get(first + position)
             event = Event(times[position], Kind(kinds[position]), None, name, note)
             self._connection_events.append(event)
+            self._latest_events[name or ""] = event
             if event.kind is Kind.CONNECTED and name is not None:
                 self.first_connections.setdefault(name, event.time)
         if positions and self.ledger.actions:
-            latest = {event.worker or "": (event.time, event.kind) for event in self._connection_events}
+            latest = {name: (event.time, event.kind) for name, event in self._latest_events.items()}
             self.causes = {
                 deed.client: deed
                 for deed in interventions(self.ledger.actions, self._connection_events)
@@ -178,11 +182,37 @@ class RunState(TaskStates):
         return 0.0 if self.clock_start is None else max(0.0, now - self.clock_start)
 
     @property
+    def scaling(self) -> Scaling | None:
+        """The record of the run's scaler, with the ledger's times; None for a fixed team."""
+        dispatch = self.observations.dispatch
+        return None if dispatch is None else dispatch.scaling
+
+    def was_there(self, worker: str, since: float) -> bool:
+        """Return True if the worker is connected, or has been at any time since this time of the ledger."""
+        event = self._latest_events.get(worker)
+        return event is not None and (event.kind is Kind.CONNECTED or event.time >= since)
+
+    def was_removed(self, worker: str) -> bool:
+        """Return True if this worker is gone because the scaler removed it."""
+        event = self._latest_events.get(worker)
+        if self.scaling is None or event is None:
+            return False
+        return event.kind in EXITS and self.scaling.removed(worker, event.time)
+
+    def was_interrupted(self, worker: WorkerRecord) -> bool:
+        """Return True if the worker is gone, and left a task unfinished."""
+        event = self._latest_events.get(worker.name)
+        return event is not None and self.logs[self.workers.index(worker)].last_interruption == event.time
+
+    @property
     def race_start(self) -> float | None:
-        """When there were both tasks and a worker, which is when a comparison starts timing; None until then."""
-        if self.clock_start is None or not self.first_connections:
+        """When there were both tasks and a worker or a scaler, which is when a comparison starts timing; else None."""
+        beginnings = list(self.first_connections.values())
+        if self.scaling is not None:
+            beginnings.append(self.scaling.began)
+        if self.clock_start is None or not beginnings:
             return None
-        return max(self.clock_start, min(self.first_connections.values()))
+        return max(self.clock_start, min(beginnings))
 
     def end(self, otherwise: float) -> float:
         """Return when the work ended, in the ledger's time, or ``otherwise`` if that is not known."""

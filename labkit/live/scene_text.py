@@ -63,7 +63,9 @@ def _race_text(scene: Scene) -> str:
         if finished:
             details.append(f"per worker: {' '.join(map(str, finished))}")
         details += [
-            f"{worker['name']} crashed" for worker in lane["workers"] if worker["status"] == "crashed"
+            f"{worker['name']} {worker['status']}"
+            for worker in lane["workers"]
+            if worker["status"] in ("crashed", "killed")
         ]
         lines.append(f"  {'; '.join(filter(None, details))}".rstrip())
     lines += _speed_up_notes(scene["lanes"])

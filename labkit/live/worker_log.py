@@ -19,6 +19,7 @@ MAX_EXPECTED = 1000  # deliveries that reports are matched with
 _FINISHED = int(Kind.FINISHED)
 _ACKNOWLEDGED = int(Kind.ACKNOWLEDGED)
 _HANDED_OVER = int(Kind.HANDED_OVER)
+_EXITS = frozenset((int(Kind.STOPPED), int(Kind.CRASHED)))
 _NACKS = frozenset(int(kind) for kind in (Kind.REQUEUED, Kind.REJECTED, Kind.DEAD_LETTERED))
 
 
@@ -30,6 +31,7 @@ class WorkerLog:
         self.finished_tasks = array("i")  # the numbers of all of them
         self.skipped_tasks: list[int] = []  # those of them whose work the program seems to have skipped
         self.nacks = 0
+        self.last_interruption: float | None = None  # when it last exited while it held an unfinished task
         self.expected: list[Delivery] = []  # everything that was delivered to its program
         self.started: dict[Delivery, float] = {}  # when the program said so
         self.sent: dict[Delivery, float] = {}
@@ -48,6 +50,8 @@ class WorkerLog:
                 self.skipped_tasks.append(delivery.task)
         elif delivery.end in _NACKS:
             self.nacks += 1
+        elif delivery.end in _EXITS and delivery.started is not None and not delivery.result:
+            self.last_interruption = delivery.ended
 
     def expect_reports(self, delivery: Delivery, body: bytes) -> None:
         """Record a delivery that the worker's program may print something about."""

@@ -13,8 +13,8 @@ const OUTLINE_SHARE = 0.55;  // of a queue that outlines may take up when the re
 const SLIM_OUTLINE = 16;     // px for one digit, where room is short
 const ROOMY_TUBE = 340;      // px from which a queue without workers has room for its whole note
 const ROOMY_KEY = 220;       // px from which the whole key fits on two lines
-const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
-const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting"];
+const TROUBLE = ["crashed", "killed", "connection lost", "disconnected", "reconnecting"];
+const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting", "starting", "removed"];
 
 export function toToken([task, label, cost, look, deliveries, row, group]) {
   return { task, label, cost, look, deliveries, row, group };
@@ -30,7 +30,7 @@ function statusText({ status, pool }) {
 }
 
 function wireLook(worker) {
-  if (stateOf(worker) === "trouble" || ["stopped", "standby"].includes(worker.status)) return "unused";
+  if (stateOf(worker) === "trouble" || ["stopped", "standby", "starting", "removed"].includes(worker.status)) return "unused";
   return worker.polls ? "polling" : "";
 }
 
