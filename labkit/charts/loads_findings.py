@@ -16,8 +16,7 @@ from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import uneven_load
 from labkit.results import cost, scaling_causes
 from labkit.results.explanation import scaler_causes
-from labkit.results.phrases import capitalized, quoted
-from labkit.results.strategy_result import Result
+from labkit.results.phrases import capitalized
 
 MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second
@@ -159,10 +158,7 @@ def _teams(runs: Sequence[ChartInput], names: Sequence[str]) -> str:
 
 def _scaler_mistake(run: ChartInput) -> str:
     """Return what the run's scaler got wrong, as a clause; "" if nothing stands out."""
-    if kills := scaler_causes.kills(run.facts):
-        return kills
-    result = Result.from_run(run.run)
-    return scaling_causes.of_scaling(result).removeprefix(f"With {quoted(result.name)}, ")
+    return scaler_causes.kills(run.facts) or scaling_causes.mistake(run.facts)
 
 
 def _auto_ack_workers(run: ChartInput) -> list[str]:

@@ -36,6 +36,7 @@ from labkit.results.comparison import Comparison
 from labkit.results.measures import TOTAL_TIME
 from labkit.results.pace import difference_in_work, has_programs
 from labkit.results.run_history import RunHistory
+from labkit.results.scaling import Scaling
 from labkit.results.task_popups import task_popups
 
 ALL_ROWS = 6.4  # inches that all rows may take together
@@ -149,7 +150,7 @@ def _draw(runs: list[ChartInput], target: Target) -> Surface:
         if target.axes or target.format.figsize:
             _refit_labels(chart, run_timeline, time_scale, axis_end)
     if isinstance(chart, Chart):
-        _add_task_popups(chart, timelines, time_scale)
+        _add_task_popups(chart, runs, timelines, time_scale)
         chart.playable_runs = runs
     return chart
 
@@ -283,10 +284,13 @@ def _refit_labels(chart: Surface, run_timeline: TimelineRows, time_scale: TimeSc
     time_scale.set_ticks(panel, axis_end, width=panel.inches[0])
 
 
-def _add_task_popups(chart: Chart, timelines: Sequence[TimelineRows], time_scale: TimeScale) -> None:
+def _add_task_popups(
+    chart: Chart, runs: Sequence[ChartInput], timelines: Sequence[TimelineRows], time_scale: TimeScale
+) -> None:
     """Add the HTML that shows the history of each bar's task in a notebook."""
     spots = [(run_timeline.history.ledger, run_timeline.spots()) for run_timeline in timelines]
-    chart.below = task_popups(spots)
+    scalings = {run.ledger: Scaling.from_about(run.about.get("scaling")) for run in runs}
+    chart.below = task_popups(spots, scalings)
     if chart.below and time_scale.note:
         chart.below += HISTORIES_IN_REAL_TIME
 

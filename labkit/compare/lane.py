@@ -25,6 +25,7 @@ from labkit.lab.fault_schedule import Fault
 from labkit.ledger import Ledger
 from labkit.results.phrases import quoted
 from labkit.results.run import Run
+from labkit.results.scaling import Scaling
 from labkit.results.strategy_result import Result
 from labkit.results.team import about_team
 
@@ -157,6 +158,10 @@ class Lane:
     def has_work_left(self) -> bool:
         """Return True if the lane has started and some of its tasks have yet to be published or processed."""
         return self.running and self.tasks_over() < len(self._plan.tasks)
+
+    def scaling(self) -> Scaling | None:
+        """Return what the lane's autoscaler has seen and done so far, with the ledger's times; None if it has none."""
+        return None if self._scaler is None else self._scaler.record()
 
     def record_result(self, run: Run) -> None:
         """Describe the comparison in ``run.about``, and measure the run."""

@@ -19,7 +19,6 @@ from labkit.live.race_film import LaneFilm, finished_race, lane_film, last_lane,
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
 from labkit.results.run import Run
-from labkit.results.scaling import Scaling
 
 MAX_INTERVAL = 0.5  # seconds between two scenes during a run: without new ones the browser stops the clock
 MAX_CPU_SHARE = 0.04  # of one core; if drawing needs more, there are fewer scenes
@@ -84,12 +83,8 @@ class LaneFollower:
             single_active,
             {name: worker.speed for name, worker in follower.workers.items()},
             self._race.speed_up,
-            self._scaling(),
+            self.lane.scaling(),
         )
-
-    def _scaling(self) -> Scaling | None:
-        scaler = self.lane._scaler
-        return None if scaler is None else scaler.record()
 
     def film(self) -> LaneFilm:
         """Return the lane's recording, as far as it got."""
@@ -100,7 +95,7 @@ class LaneFollower:
         if not self.ledger.task_ids():
             return {**film, "scenes": [{**self._empty_lane(final=True), "t": 0.0}]}
         about: dict[str, Any] = {"focus": race.focus, "speed_up": race.speed_up}
-        if (scaling := self._scaling()) is not None:
+        if (scaling := self.lane.scaling()) is not None:
             about["scaling"] = scaling.to_about()
         run = Run(self.lane.strategy.label, self.ledger, about=about)
         return {**lane_film(run, stopped=True), **film}

@@ -20,12 +20,16 @@ from labkit.results.worker_activity import MAJORITY
 
 def of_scaling(result: Result) -> str:
     """Return what went wrong with this strategy's scaler, without a period; "" if nothing stands out."""
-    facts = result.facts
+    finding = mistake(result.facts)
+    return f"With {quoted(result.name)}, {finding}" if finding else ""
+
+
+def mistake(facts: RunFacts) -> str:
+    """Return the same as ``of_scaling``, as a clause without the strategy's name."""
     scaling = facts.scaling
     if scaling is None or scaling.gave_up:
         return ""
-    finding = _interruptions(facts) or _unused_workers(facts, scaling) or _hidden_backlog(facts, scaling)
-    return f"With {quoted(result.name)}, {finding}" if finding else ""
+    return _interruptions(facts) or _unused_workers(facts, scaling) or _hidden_backlog(facts, scaling)
 
 
 def of_giving_up(facts: RunFacts) -> str:

@@ -9,6 +9,7 @@ import html
 from collections.abc import Iterator, Mapping, Sequence
 
 from labkit.ledger import Ledger
+from labkit.results.scaling import Scaling
 from labkit.results.task_history import STYLE, task_histories
 
 MOST_TASKS = 60  # of a picture; more of them are too small to click on, and the page grows large
@@ -34,24 +35,30 @@ _RULES = """
 """
 
 
-def task_popups(pictured: Sequence[tuple[Ledger, Mapping[str, Sequence[Spot]]]]) -> str:
+def task_popups(
+    pictured: Sequence[tuple[Ledger, Mapping[str, Sequence[Spot]]]],
+    scalings: Mapping[Ledger, Scaling | None] | None = None,
+) -> str:
     """Return the HTML to put below a picture of ledgers; "" for no tasks, or more than ``MOST_TASKS``.
 
     ``pictured``: each ledger, with the places of its tasks in the picture by their ids. A task without a place gets a
-    button.
+    button. ``scalings`` has the record of each ledger's scaler, with the ledger's times.
     """
     if not 0 < sum(len(ledger.task_ids()) for ledger, _ in pictured) <= MOST_TASKS:
         return ""
-    found = " ".join(each for ledger, spots in pictured for each in _popups(ledger, spots))
+    scalings = scalings or {}
+    found = " ".join(
+        each for ledger, spots in pictured for each in _popups(ledger, spots, scalings.get(ledger))
+    )
     return (
         f'<div class="lk-task-histories"><style>{_RULES}{STYLE}</style>'
         f"<span>Click a task to see its history.</span> {found}</div>"
     )
 
 
-def _popups(ledger: Ledger, spots: Mapping[str, Sequence[Spot]]) -> Iterator[str]:
+def _popups(ledger: Ledger, spots: Mapping[str, Sequence[Spot]], scaling: Scaling | None) -> Iterator[str]:
     """Yield the HTML of every task's history, folded."""
-    for task_id, history in task_histories(ledger, ledger.task_ids()).items():
+    for task_id, history in task_histories(ledger, ledger.task_ids(), scaling).items():
         label = html.escape(ledger.label(task_id))
         places = "".join(
             f'<i style="left:{x:.2f}cqw;top:{y:.2f}cqw;width:{width:.2f}cqw;height:{height:.2f}cqw"></i>'

@@ -121,6 +121,12 @@ def test_a_timeline_tells_a_scale_down_from_a_crash(how, marks):
         assert ("the lab" in chart.sentence.lower()) == bool(marks)
 
 
+def test_the_histories_below_a_timeline_name_the_scaler():
+    histories = charts.timeline(returning()).below
+    assert "scaler" in histories
+    assert "the lab" not in histories
+
+
 def test_the_verdict_shows_the_cost_if_the_teams_differ():
     def headings(runs):
         return [panel.get_title("left").replace("\n", " ") for panel in charts.comparison(runs).axes]
