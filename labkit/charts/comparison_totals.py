@@ -27,6 +27,7 @@ from labkit.charts.target import Surface, Target, render
 from labkit.charts.text_metrics import names_in, width_of
 from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
+from labkit.results.cost import scaler_interruptions
 from labkit.results.phrases import one_line, quoted
 
 MAX_IN_ROW = 5  # strategies side by side
@@ -163,6 +164,11 @@ def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | N
     candidates = [(run, numbers) for run, numbers in zip(runs, known, strict=True) if any(numbers)]
     if not candidates:
         return "RabbitMQ reported no deliveries"
+    # Such deliveries would pass for shared work.
+    flapping = max(runs, key=lambda run: len(run.facts.once(scaler_interruptions)))
+    if interrupted := len(flapping.facts.once(scaler_interruptions)):
+        deliveries = plural(sum(flapping.facts.deliveries_per_worker.values()), "delivery", "deliveries")
+        return f"With {quoted(flapping.name)}, the scaler interrupted {interrupted:,} of {deliveries}"
     if all(sum(numbers) == 1 for _, numbers in candidates):
         return "Only 1 task was delivered" + (" with each strategy" if len(candidates) > 1 else "")
     if all(len(numbers) == 1 for _, numbers in candidates):

@@ -136,3 +136,10 @@ def test_the_verdict_shows_the_cost_if_the_teams_differ():
     *_, interruptions, costs = charts.comparison([returning(), graceful()]).axes
     assert [text.get_text() for text in interruptions.texts] == ["1", "0"]
     assert [text.get_text() for text in costs.texts] == ["33", "15"]
+
+
+def test_tasks_per_worker_does_not_pass_interrupted_deliveries_off_as_shared_work():
+    run = flapping(2, 3)
+    title = charts.comparison_charts([run])["Tasks per worker"]().title
+    interrupted = sum(attempt.how == "crashed" for attempt in run.facts.attempts)
+    assert f"{interrupted} of {len(run.facts.attempts)}" in title
