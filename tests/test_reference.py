@@ -55,6 +55,15 @@ def test_a_strategy_accepts_each_example_and_has_each_default():
             assert (changed == Strategy.parse(strategy)) == (value in names(default)), setting
 
 
+def test_the_page_on_autoscaling_has_each_setting_with_its_default():
+    table = section("autoscaling.md", "Settings, and their counterparts in KEDA and Kubernetes")
+    defaults = {names(row[0])[0]: names(row[1])[0] for row in rows(table.partition("###")[0])}
+    autoscale = Strategy.named("autoscale")
+    assert defaults.keys() == set(autoscale.controls) - set(Strategy.controls)
+    for setting, default in defaults.items():
+        assert Strategy.parse(f"autoscale,{setting}={default}") == autoscale, setting
+
+
 def test_every_option_of_a_workload_is_explained():
     explained = set(names(section("settings.md", "Workloads")))
     options = {

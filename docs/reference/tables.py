@@ -14,7 +14,8 @@ from labkit import Strategy
 from labkit.alerts import RULES
 from labkit.clients.connection_classes import _REPLACEMENTS
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare import STRATEGIES, catalog, support_table
+from labkit.compare import support_table
+from labkit.compare.strategy import named_strategies
 from labkit.compare.support import combinations
 from labkit.ledger.events import Counts
 from labkit.results.strategy_result import Result
@@ -27,6 +28,13 @@ MARKED_TABLE = re.compile(
     r"(?P<start><!-- table: (?P<name>\S+) -->).*?(?P<end><!-- end of table -->)", re.DOTALL
 )
 ATTRIBUTE = re.compile(r"^ {4}(\w+): (.+(?:\n {8}.+)*)", re.MULTILINE)
+# For the rows of the support table whose key isn't a setting's name, or doesn't say whose setting it is
+SUPPORT_LABELS = {
+    support_table.SEVERAL_QUEUES: support_table.SETTINGS[support_table.SEVERAL_QUEUES].noun,
+    support_table.AUTOSCALE: "The `autoscale` strategy",
+    "autoscale.interval": "`interval` (of `autoscale`)",
+    "interval": "`interval` (of `polling`)",
+}
 
 
 def markdown(docstring: str) -> str:
@@ -63,8 +71,8 @@ def strategy_settings() -> Rows:
 def special_settings() -> Rows:
     """Return the settings that only one built-in strategy has."""
     rows = [["Strategy", "Setting", "Default", "Example", "Meaning"]]
-    for name, strategy in STRATEGIES.items():
-        if inspect.getmodule(strategy) is catalog:
+    for name, strategy in named_strategies().items():
+        if type(strategy).__module__.startswith("labkit.compare."):
             own = [setting for setting in fields(strategy) if setting not in fields(Strategy)]
             rows += [[f"`{name}`", *setting_row(setting)] for setting in own]
     return rows
@@ -75,7 +83,7 @@ def support() -> Rows:
     groups: dict[tuple[str, ...], list[str]] = {}
     for name, row in (support_table.SETTINGS | support_table.QUEUE_ARGUMENTS).items():
         treatments = (row.processes, row.command, row.model, row.speed_up, row.code)
-        label = row.noun if name == support_table.SEVERAL_QUEUES else f"`{name}`"
+        label = SUPPORT_LABELS.get(name, f"`{name}`")
         if row.queue_type:
             label += f" ({row.queue_type} only)"
         if row.since:
@@ -116,7 +124,8 @@ def result_attributes() -> Rows:
     """Return the measures of one strategy in a comparison."""
     times = ("longest_wait", "times_to_finish", "waits_by_class", "waits_by_key", "ratio", "bound_ratio")
     counts = ("tasks_per_worker", "out_of_order", "stranded", "missing", "complete")
-    return attribute_rows("Attribute", Result, *times, *counts)
+    costs = ("worker_seconds", "peak_workers", "interrupted")
+    return attribute_rows("Attribute", Result, *times, *counts, *costs)
 
 
 def pika_calls() -> Rows:
