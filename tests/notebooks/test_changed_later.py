@@ -73,6 +73,11 @@ CHANGES = {
             "0 s with 20 workers and 0 s with 21 workers.",
         ),
         (
+            "autoscale-reveal",
+            {"autoscale-run": ("lab.compare(scalers,", 'lab.compare([scalers[3], "prefetch,workers=3"],')},
+            "s with “prefetch 1, 3 workers”.",
+        ),
+        (
             "bursts-reveal",
             {"bursts-run": ("0.5]", "0.1]")},
             "times as long without a prefetch limit as with prefetch 1.",

@@ -12,7 +12,8 @@ from support.lessons import FOLDER
 from support.waiting import until
 
 from labkit import tasks
-from labkit.compare import SCENARIOS, STRATEGIES
+from labkit.compare import SCENARIOS
+from labkit.compare.strategy import named_strategies
 from labkit.exercises import lesson_05b
 from labkit.exercises.shared import recorded_runs
 
@@ -66,7 +67,7 @@ def test_only_a_clear_difference_between_two_times_counts(seconds, baseline, exp
 
 def test_the_recap_says_when_to_use_every_strategy():
     rows = re.findall(r"^\| \**([a-z -]+?)(?:,| \(| \|)", CELLS["recap-table"], re.M)
-    assert sorted(row.replace(" ", "-") for row in rows) == sorted(STRATEGIES)
+    assert sorted(row.replace(" ", "-") for row in rows) == sorted(named_strategies())
 
 
 def test_the_scenarios_have_the_tasks_that_the_text_describes():

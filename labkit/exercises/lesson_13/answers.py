@@ -14,13 +14,26 @@ from labkit.exercises import lesson_13
 from labkit.lab import Lab
 from labkit.ledger.events import Kind
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Timed
+from labkit.lesson.claims import Claims, Timed
+from labkit.management.api_objects import FRESH_AGE
 from labkit.plan import Plan, waited
+from labkit.results.comparison import Comparison
 from labkit.results.run import Run
+from labkit.results.strategy_result import Result
 
 GROWTH = (
     1.25  # a backlog counts as growing if the second half of the arrivals multiplies it by more than this
 )
+SCALER_EXPLANATIONS = {
+    "never scales up": "Without a prefetch limit, the first worker takes every task, so no message is ready and the"
+    " queue looks empty.",
+    "adds idle workers": "Counting the total reveals that backlog, but new workers can't get tasks that have already"
+    " been delivered.",
+    "kills busy workers": "With prefetch 1, no message is ready once every task has a worker. A scaler that counts"
+    " only ready messages then kills workers mid-task, and scales up again when their tasks are requeued.",
+    "works well": "A scaler works well if new workers get tasks and no busy worker is killed. Counting the total"
+    " helps, because it includes the tasks in progress.",
+}
 
 
 def reveal_wait(lab: Lab, prediction: Prediction, waits: dict[str, float]) -> Markdown:
@@ -166,6 +179,55 @@ def ask_ui_question(lab: Lab) -> None:
         " If it's well below 100%, more workers, faster workers or a higher prefetch may help. Here, the only"
         " worker is busy with a long task, so you need more workers.",
     )
+
+
+def reveal_autoscale(lab: Lab, prediction: Prediction, comparison: Comparison) -> Markdown:
+    """Show the outcome for “Should I autoscale on queue length?”"""
+    behaviors = [_scaler_behavior(result) for result in comparison]
+    explanations = [text for behavior, text in SCALER_EXPLANATIONS.items() if behavior in behaviors]
+    has_fresh_counts = lab.management.overview().statistics_age <= FRESH_AGE
+    if not has_fresh_counts:
+        explanations.append(
+            "This broker updates its counts only every five seconds, so a task can finish before its scaler reacts."
+        )
+    times = [f"{duration(result.makespan)} with “{result.name}”" for result in comparison if result.complete]
+    prediction.reveal(
+        {(result.name, "the scaler"): _scaler_behavior(result) for result in comparison},
+        " ".join(explanations),
+        measured=f"The tasks took {listed(times)}." if times else "",
+        restated=None,
+    )
+    claims: Claims = {
+        "without a prefetch limit, one worker processed every task": Timed(
+            all(_working_team(result) == 1 for result in comparison.verdict.results[:2])
+        ),
+        "every task was done": all(result.complete for result in comparison),
+    }
+    if has_fresh_counts:
+        claims["three scalers went wrong in different ways, and the last one worked"] = Timed(
+            (behaviors, ["never scales up", "adds idle workers", "kills busy workers", "works well"])
+        )
+    lesson.claims(lab, claims)
+    return Markdown(
+        "If you autoscale, **use a low prefetch limit, count unacknowledged messages too, and make the grace period"
+        " longer than your longest task.** A scaler doesn't know which workers are busy."
+    )
+
+
+def _scaler_behavior(result: Result) -> str:
+    """Return the prediction's option that describes this run."""
+    if result.interrupted:
+        return "kills busy workers"
+    if result.peak_workers <= 1:
+        return "never scales up"
+    if _working_team(result) <= 1:
+        return "adds idle workers"
+    return "works well"
+
+
+def _working_team(result: Result) -> int:
+    """Return how many workers finished a task."""
+    return sum(count > 0 for count in result.tasks_per_worker.values())
 
 
 def reveal_bursts(prediction: Prediction, made: Plan, speeds: list[float]) -> None:
