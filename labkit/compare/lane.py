@@ -90,7 +90,6 @@ class Lane:
             self._pool = pool.in_lab(lab, self.strategy.command)
             self._queues = LaneQueues(lab, self.strategy.queue_type, self._pool.kind)
             self._injector = LaneInjector(lab, self._names, self._add_worker, self.has_work_left)
-            self._injector.is_scaled = self._entry.layout.is_scaled
             self.faults = self._injector.faults
             self.lab = lab
             try:
@@ -116,10 +115,12 @@ class Lane:
         else:
             self._publish(wait=False)
         self.ledger = self.lab.ledger
+        if self._scaler is not None:
+            self._injector.scaler_began = self.lab.ledger.now()
         self.running = True
         if self._scaler is not None:
             self._scaler.start()
-        self._injector.start()
+        self._injector.started = True
 
     def wait_for_new_workers(self, is_cancelled: Callable[[], bool]) -> None:
         """Wait for the workers that are scheduled to join or get their network back, since they may finish the run."""

@@ -34,8 +34,8 @@ class LaneInjector(FaultInjector):
         has_work_left: Callable[[], bool],
     ) -> None:
         super().__init__(lab)
-        self.is_scaled = False
-        self._started: float | None = None  # the ledger's time
+        self.started = False
+        self.scaler_began: float | None = None  # the ledger's time, if the lane has a scaler
         self._names = names
         self._start_worker = add_worker
         self._has_work_left = has_work_left
@@ -45,20 +45,14 @@ class LaneInjector(FaultInjector):
         self._tap: Tap | None = None
         self._tapped: set[str] = set()
 
-    def start(self) -> None:
-        """Note that the lane has started."""
-        self._started = self._ledger.now()
-
     def elapsed(self) -> float | None:
         """Return the seconds since the lane had both a task and a worker or a scaler, or None until then."""
         first_task = self._ledger.first_task_time()
-        if first_task is None or self._started is None:
+        if first_task is None or not self.started:
             return None
-        connected = next((event.time for event in self._ledger.events({Kind.CONNECTED})), None)
-        if self.is_scaled and (connected is None or connected > self._started):
-            connected = self._started
-        if connected is None:
-            connected = first_task
+        connected = next((event.time for event in self._ledger.events({Kind.CONNECTED})), first_task)
+        if self.scaler_began is not None:
+            connected = min(connected, self.scaler_began)
         return self._ledger.now() - max(first_task, connected)
 
     def has_work_left(self) -> bool:
@@ -136,7 +130,7 @@ class LaneInjector(FaultInjector):
             raise
 
     def _add_worker(self, fault: Fault) -> None:
-        if self.is_scaled:
+        if self.scaler_began is not None:
             raise UsageError(CANNOT_JOIN, do="Raise min_workers instead.")
         with self._joining:
             name = new_worker_name(self._names)

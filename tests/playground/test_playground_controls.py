@@ -502,7 +502,7 @@ def test_faults_can_hit_a_scaler_s_workers_but_not_add_one(page):
     page.update()
     press(page, "add-fault")
     assert "join" not in menu(page, "what.0") and "Autoscale" in text(page, ".lkp-field")
-    assert menu(page, "worker.0") == [f"worker-{number}" for number in range(1, 7)]
+    assert menu(page, "worker.0") == [f"worker-{number}" for number in range(1, 6)]
 
 
 @pytest.mark.parametrize(("which", "is_valid"), [(None, False), (1, True), (2, False)])

@@ -18,7 +18,21 @@ from labkit.results import Result, Run
 from labkit.tasks.handlers import HANDLERS
 
 STORMS = 1
-CASES = 12  # per seed; they run at the same time, and mostly sleep
+CASES = 10  # per seed; they run at the same time, and mostly sleep
+# Few drawn cases remove a busy worker, so these always run too.
+HASTY = {
+    "min_workers": 1,
+    "max_workers": 5,
+    "target": 0.5,
+    "metric": "ready",
+    "interval": 0.1,
+    "startup": 0,
+    "cooldown": 0,
+}
+WITH_BUSY_WORKERS = [
+    scaling.ScaledCase({**HASTY, "grace": grace}, {"strategy": "autoscale"}, (), False, dot=0.6)
+    for grace in (0.3, 30)
+]
 
 
 def check(broker, case, folder):
@@ -48,8 +62,8 @@ def check(broker, case, folder):
 def test_the_record_agrees_with_the_rule_and_with_the_broker(broker, seed, tmp_path, monkeypatch):
     monkeypatch.setitem(HANDLERS, "flaky", flaky)
     dice = Random(seed)
-    cases = [scaling.ScaledCase.drawn(dice) for _ in range(CASES)]
-    with LoadWatch() as load, ThreadPoolExecutor(CASES) as pool:
+    cases = [scaling.ScaledCase.drawn(dice) for _ in range(CASES)] + WITH_BUSY_WORKERS
+    with LoadWatch() as load, ThreadPoolExecutor(len(cases)) as pool:
         findings = list(pool.map(lambda case: check(broker, case, tmp_path), cases))
     endings = Counter(ending for ending, _, _ in findings)
     print("Checked:", dict(endings))

@@ -24,16 +24,6 @@ from labkit.results.strategy_result import Result
 GROWTH = (
     1.25  # a backlog counts as growing if the second half of the arrivals multiplies it by more than this
 )
-SCALER_EXPLANATIONS = {
-    "never scales up": "Without a prefetch limit, the first worker takes every task, so no message is ready and the"
-    " queue looks empty.",
-    "adds idle workers": "Counting the total reveals that backlog, but new workers can't get tasks that have already"
-    " been delivered.",
-    "kills busy workers": "With prefetch 1, no message is ready once every task has a worker. A scaler that counts"
-    " only ready messages then kills workers mid-task, and scales up again when their tasks are requeued.",
-    "works well": "A scaler works well if new workers get tasks and no busy worker is killed. Counting the total"
-    " helps, because it includes the tasks in progress.",
-}
 
 
 def reveal_wait(lab: Lab, prediction: Prediction, waits: dict[str, float]) -> Markdown:
@@ -184,17 +174,18 @@ def ask_ui_question(lab: Lab) -> None:
 def reveal_autoscale(lab: Lab, prediction: Prediction, comparison: Comparison) -> Markdown:
     """Show the outcome for “Should I autoscale on queue length?”"""
     behaviors = [_scaler_behavior(result) for result in comparison]
-    explanations = [text for behavior, text in SCALER_EXPLANATIONS.items() if behavior in behaviors]
+    times = [f"{duration(result.makespan)} with “{result.name}”" for result in comparison if result.complete]
+    measured = f"The tasks took {listed(times)}." if times else ""
     has_fresh_counts = lab.management.overview().statistics_age <= FRESH_AGE
     if not has_fresh_counts:
-        explanations.append(
-            "This broker updates its counts only every five seconds, so a task can finish before its scaler reacts."
-        )
-    times = [f"{duration(result.makespan)} with “{result.name}”" for result in comparison if result.complete]
+        measured += " This broker updates its counts only every five seconds, so a scaler may react too late."
     prediction.reveal(
         {(result.name, "the scaler"): _scaler_behavior(result) for result in comparison},
-        " ".join(explanations),
-        measured=f"The tasks took {listed(times)}." if times else "",
+        "Without a prefetch limit, the first worker takes every task, so no message is ready and the queue looks"
+        " empty. Counting the total reveals that backlog, but new workers can't get tasks that have already been"
+        " delivered. With prefetch 1, a scaler that counts only ready messages overlooks the tasks in progress, so it"
+        " can kill workers mid-task, and then scale up again when their tasks are requeued.",
+        measured=measured.strip(),
         restated=None,
     )
     claims: Claims = {

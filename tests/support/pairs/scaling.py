@@ -42,6 +42,7 @@ class ScaledCase(NamedTuple):
     others: dict
     faults: tuple
     has_failing_tasks: bool
+    dot: float = DOT
 
     @classmethod
     def drawn(cls, dice):
@@ -65,11 +66,11 @@ class ScaledCase(NamedTuple):
 
     @property
     def recipe(self):
-        return ScaledRecipe(self.others, DOT, self.settings["max_workers"])
+        return ScaledRecipe(self.others, self.dot, self.settings["max_workers"])
 
     def arguments(self):
         """Return the arguments of ``Lab.compare``."""
-        arguments = race_arguments(self.others, DOT)
+        arguments = race_arguments(self.others, self.dot)
         strategy = strategy_of(self.recipe, **self.settings)
         workload = self.recipe.tasks(failing=self.has_failing_tasks)
         return arguments | {
