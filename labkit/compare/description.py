@@ -15,9 +15,12 @@ def describe(
     latency: float,
     speed_up: float,
     *,
-    is_scaled: bool = False,
+    subject: str = "",
 ) -> str:
-    """Return a few sentences about the comparison. The tasks, ``pace`` and ``latency`` are not yet sped up."""
+    """Return a few sentences about the comparison. The tasks, ``pace`` and ``latency`` are not yet sped up.
+
+    A plural ``subject`` replaces the description of the ``team``.
+    """
     shortest = duration(min(task.cost for task in tasks) * pace)
     if shortest == duration(0) and min(task.cost for task in tasks) * pace:
         shortest = "under 1 ms"
@@ -26,8 +29,8 @@ def describe(
     if len(set(team)) > 1:
         text += " with different speeds"
     text += " processes" if len(team) == 1 else " process"
-    if is_scaled:
-        text = "Autoscaled workers process"
+    if subject:
+        text = f"{subject} process"
     text += f" {plural(len(tasks), 'task')}"
     if pace and any(task.cost for task in tasks):
         text += f" of {shortest}" if longest in (shortest, duration(0)) else f" of {shortest} to {longest}"

@@ -297,7 +297,10 @@ def plan_comparison(
     if any(isinstance(strategy, Autoscale) for strategy in base.strategies):
         is_unchanged = is_unchanged and all(strategy in base.strategies for strategy in chosen)
     is_scaled = all(entry.layout.is_scaled for entry in entries)
-    description = describe(own_tasks, team, pace, latency, speed_up, is_scaled=is_scaled)
+    subject = ""
+    if any(entry.layout.is_scaled for entry in entries):
+        subject = "Autoscaled workers" if is_scaled else "Fixed and autoscaled teams"
+    description = describe(own_tasks, team, pace, latency, speed_up, subject=subject)
     if is_scaled and (workers is not None or speeds is not None) and tuple(team) != base.speeds:
         notes.append("The comparison's workers aren't used, because every strategy scales its own.")
     own_title = base.title if workload is None else ""

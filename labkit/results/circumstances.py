@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import product
 from typing import Literal
 
 from labkit.base.words import duration, plural, some
@@ -21,6 +22,7 @@ from labkit.results.verdict import Verdict
 Audience = Literal["programmer", "playground", "reader"]
 
 MAX_SHORT_SHARE = 0.25  # of the tasks; most random workloads have a few that are too short to time
+SCALER_JITTER = 1.0  # seconds by which a change can reach the API sooner or later than usual
 MAX_FAULTS_NAMED = 5
 MAX_CUSTOMERS_NAMED = 4
 MAX_STRATEGIES_NAMED = 9
@@ -72,6 +74,7 @@ def sentences(verdict: Verdict, audience: Audience) -> Iterator[str]:
     # The headline already covers an outage that was the only fault.
     if len(faults_with_victims(results)) > 1 or not first_outage(results):
         yield from fault_sentences(results)
+    yield from _scaling_caveats(verdict)
     if verdict.focus == "key":
         others, busiest = verdict.groups
         yield f"{capitalized(_members(busiest))}, and {_members(others)}."
@@ -99,6 +102,25 @@ def close_rivals(verdict: Verdict) -> list[Result]:
         if not result.is_among(verdict.winners)
         and all(may_be_chance(winner, result, verdict.measures) for winner in verdict.winners)
     ]
+
+
+def _scaling_caveats(verdict: Verdict) -> Iterator[str]:
+    """Yield what else, apart from its settings, may be behind a scaler's result."""
+    scaled = [result for result in verdict.results if result.facts.scaling is not None]
+    lost_workers = any(fault.kind in ("crash", "stop") for result in scaled for fault in result.facts.faults)
+    if lost_workers and len(scaled) < len(verdict.results):
+        yield "A scaler can replace a worker that crashes or stops, but a fixed team carries on without it."
+    for winner, other in product(verdict.winners, verdict.complete):
+        measure = verdict.advantage(winner, other)
+        if measure is None or measure.quantity == "count":
+            continue
+        is_close = measure.value(other) - measure.value(winner) <= SCALER_JITTER
+        if is_close and (winner.is_among(scaled) or other.is_among(scaled)):
+            yield (
+                "The management API's lag varies by about a second, and a scaler's reaction varies with it, so the"
+                f" lead of {quoted(winner.name)} over {quoted(other.name)} may not hold in another run."
+            )
+            return
 
 
 def _may_be_timing(results: Sequence[Result]) -> bool:

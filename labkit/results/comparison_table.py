@@ -174,7 +174,9 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         "the time for which workers were running, busy or not, summed over all workers",
     )
     yield _count(
-        "Peak workers", lambda result: result.peak_workers, "the most workers running at the same time"
+        "Peak workers",
+        lambda result: result.peak_workers,
+        "the most workers running or starting at the same time",
     )
     yield _count(
         "Interrupted",

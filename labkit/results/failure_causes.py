@@ -41,8 +41,25 @@ def _lost_with_workers(facts: RunFacts, enough: float) -> str:
         return ""
     when = "on delivery" if all(record.auto_ack for record in holders) else "before the work was done"
     who = worker_names([record.name for record in holders])
-    return (
+    cause = (
         f"tasks were acknowledged {when}, so RabbitMQ couldn't redeliver the ones that {who} left unfinished"
+    )
+    if _left_only_when_dismissed(facts, {record.name for record in holders}):
+        cause += " after a scale-down"
+    return cause
+
+
+def _left_only_when_dismissed(facts: RunFacts, workers: set[str]) -> bool:
+    endings = [
+        (name, ending)
+        for name in workers & facts.connections.keys()
+        for ending in facts.connections[name].disconnects
+    ]
+    scaling = facts.scaling
+    return (
+        scaling is not None
+        and bool(endings)
+        and all(scaling.removed(name, ending.time) for name, ending in endings)
     )
 
 

@@ -38,10 +38,9 @@ def of_giving_up(facts: RunFacts) -> str:
         return ""
     if facts.scaling.gave_up == NO_API:
         return "the scaler had no worker running and got no answer from the management API, so the lab ended the run"
-    return (
-        f"{_interruptions(facts) or 'the scaler kept removing its workers'}. The lab ended the run because no task was"
-        " finishing; try a longer grace period, or at least one worker as min_workers"
-    )
+    finding = _interruptions(facts) or "the scaler kept removing its workers"
+    advice = "" if _ignored_grace(facts) else "a longer grace period, or "
+    return f"{finding}. The lab ended the run because no task was finishing; try {advice}min_workers=1"
 
 
 def of_missing_counts(result: Result) -> str:
@@ -75,30 +74,40 @@ def _interruptions(facts: RunFacts) -> str:
         finding += f" {len(attempts):,} times{' in all' if tasks > 1 else ''}"
     if all(facts.evidence[attempt.worker] is Evidence.WORK for attempt in attempts):
         finding += f" and threw away {facts.time_text(sum(map(facts.working_time, attempts)))} of work"
+    if _ignored_grace(facts):
+        finding += (
+            ". Your workers exit on SIGTERM without finishing their tasks, so a grace period doesn't help"
+        )
     return finding
 
 
+def _ignored_grace(facts: RunFacts) -> bool:
+    """Return True if tasks were interrupted, but each worker had exited before the scaler had to kill it."""
+    scaling = facts.scaling
+    attempts = facts.once(cost.scaler_interruptions)
+    if scaling is None or not attempts or not facts.conditions.command:
+        return False
+    shifts = [scaling.shift_at(attempt.worker, attempt.ended) for attempt in attempts]
+    return not any(shift is not None and shift.was_killed for shift in shifts)
+
+
 def _unused_workers(facts: RunFacts, scaling: Scaling) -> str:
-    """Return how many added workers got nothing while, for most of their time, tasks waited at other workers."""
+    """Return how many added workers got nothing if, for most of their time, tasks waited at other workers."""
     buffered = _buffered(facts)
     waiting = _merged((attempt.delivered, attempt.started) for attempt in buffered)
     used = {scaling.shift_at(attempt.worker, attempt.delivered) for attempt in facts.attempts}
+    unused = set()
     periods = []
     for name, times in facts.connections.items():
         for connected, left in times.connected:
             shift = scaling.shift_at(name, connected)
-            own = (connected, min(left, facts.once(cost.end_of_run)))
-            is_unused = shift is not None and connected > 0 and shift not in used
-            if is_unused and _overlap(waiting, [own]) > MAJORITY * _length([own]):
-                periods.append((shift, own))
-    if not periods:
+            if shift is not None and connected > 0 and shift not in used:
+                unused.add(shift)
+                periods.append((connected, min(left, facts.once(cost.end_of_run))))
+    if _overlap(waiting, periods) <= MAJORITY * _length(periods):
         return ""
-    held = [
-        attempt
-        for attempt in buffered
-        if _overlap([(attempt.delivered, attempt.started)], [own for _, own in periods])
-    ]
-    added = plural(len({shift for shift, _ in periods}), "worker")
+    held = [attempt for attempt in buffered if _overlap([(attempt.delivered, attempt.started)], periods)]
+    added = plural(len(unused), "worker")
     return f"the scaler added {added} that processed nothing, while tasks waited in {_buffers(facts, held)}"
 
 

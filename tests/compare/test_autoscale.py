@@ -186,6 +186,10 @@ def test_the_scenario_describes_its_scalers_only_while_they_are_the_ones_that_ra
         assert "0.5 s" not in plan_comparison([strategy], scenario="autoscale").description
 
 
+def test_the_description_claims_no_team_size_that_a_scaler_ignores():
+    assert "2 workers" not in plan_comparison(["autoscale", "prefetch,workers=3"], [1, 2]).description
+
+
 # --- races -----------------------------------------------------------------------------------
 
 
@@ -290,7 +294,10 @@ def test_a_command_s_interrupted_tasks_are_those_in_its_own_log(
     monkeypatch.setattr(scaler, "MAX_FRUITLESS_ROUNDS", 2)
     log = tmp_path / "log"
     strategy = autoscale(**HASTY, max_workers=1, grace=grace, command=command(log, FOREVER, on_sigterm))
-    (result,) = lab.compare([strategy], tasks.equal(2, 1), loads=False, on_progress=str)
+    comparison = lab.compare([strategy], tasks.equal(2, 1), loads=False, on_progress=str)
+    (result,) = comparison
+    assert ("SIGTERM" in comparison.text) == (on_sigterm == "die")
+    assert ("longer grace" in comparison.text) == (on_sigterm == "finish")
     assert log.read_text("utf-8").split() == ["start"] * result.interrupted == ["start"] * 2
     assert {shift.was_killed for shift in result.facts.scaling.shifts if shift.was_dismissed} >= {
         on_sigterm == "finish"

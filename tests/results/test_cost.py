@@ -175,3 +175,36 @@ def test_the_verdict_says_how_long_the_api_was_missing():
     result = scaled(workload(9), [(1, "worker-1", 0, 0, 9)], [], [("worker-1", 0)], readings)
     assert numbers(scaling_causes.of_missing_counts(result)) == [4]
     assert scaling_causes.of_missing_counts(result) in Comparison((result,)).text
+
+
+def test_every_unused_worker_is_counted_even_if_one_came_late():
+    shifts = [("worker-2", 1), ("worker-3", 6)]
+    result = hoarding("total", shifts, late={"worker-2": 1.2, "worker-3": 6.2})
+    assert numbers(scaling_causes.of_scaling(result)) == [2]
+
+
+@pytest.mark.parametrize(("delay", "is_doubtful"), [(0.8, True), (3, False)])
+def test_a_lead_within_the_api_s_jitter_comes_with_a_warning(delay, is_doubtful):
+    late = scaled(workload(4), [(1, "worker-1", delay, delay, delay + 4)], [], [("worker-1", 0)])
+    comparison = Comparison((late, simulated("fixed", workload(4), 1)))
+    assert [result.name for result in comparison.winners] == ["fixed"]
+    assert ("another run" in comparison.text) == is_doubtful
+
+
+def test_the_verdict_says_that_only_a_scaler_replaces_a_crashed_worker():
+    attempts = [(1, "worker-1", 0, 0, 1, ()), (1, "worker-2", 2, 2, 6)]
+    events = [(1, Kind.CRASHED, None, "worker-1")]
+    replaced = scaled(workload(4), attempts, events, [("worker-1", 0, math.inf, 1), ("worker-2", 1)])
+    fixed = scripted("fixed", workload(4), attempts, events)
+    assert "replace" in Comparison((replaced, fixed)).text
+    assert "replace" not in Comparison((replaced, replaced)).text + Comparison((fixed, fixed)).text
+
+
+@pytest.mark.parametrize("dismissed", [1, math.inf])
+def test_lost_tasks_are_put_down_to_a_scale_down_only_if_there_was_one(dismissed):
+    record = Scaling(0.0, (), (Shift("worker-1", 0, dismissed, 2),)).to_about()
+    attempts = [(1, "worker-1", 0, 0, 2, ()), (2, "worker-1", 0, None, 2, ())]
+    events = [(2, Kind.CRASHED, None, "worker-1")]
+    result = scripted("a", workload(4, 4), attempts, events, modes={"worker-1": "automatic"}, scaling=record)
+    assert result.lost == 2
+    assert ("scale-down" in Comparison((result,)).text) == (dismissed == 1)
