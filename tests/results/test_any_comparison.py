@@ -206,7 +206,16 @@ def unchecked_numbers(sentence, comparison, runs):
         ends = [run.ready(task(label)) + run.time_to_finish(task(label)) for label in (first, second)]
         return int(first) > int(second) and ends[0] < ends[1] and task(first).key == task(second).key
 
+    def cost(name):
+        return len(runs[name].workers) * runs[name].total() * runs[name].speed_up
+
+    def was_cheaper(rival, less, leader, more):
+        are_true = is_shown_as(less, "s", cost(rival)) and is_shown_as(more, "s", cost(leader))
+        return are_true and cost(rival) < cost(leader)
+
     waiting = re.search(r"task (\d+)\b[^.]*? waited", sentence)
+    if costs := re.match(r"“(\w)” was cheaper: it used (\S+) .*, while “(\w)” used (\S+) ", sentence):
+        check(r"used \S+ worker-seconds?", lambda: was_cheaper(*costs.groups()))
     check(r"mostly busy with (\d+)", lambda count: were_running(waiting[1], count))
     check(r"while (\d+) tasks? that had been published after", lambda count: went_first(waiting[1], count))
     check(rf"task (\d+)\b[^.]*? waited {TIME}", lambda label, *time: shows(*time, run.wait(task(label))))
