@@ -7,8 +7,10 @@ import pytest
 from support import undecided
 from support.simulated_runs import simulated, workload
 
+from labkit.charts.chart_input import ChartInput
+from labkit.charts.loads_team import series_of
 from labkit.compare import SCENARIOS, plan_comparison
-from labkit.loads.series import LoadSeries
+from labkit.loads.readings import FAST_LAG, SAMPLE_DELAY
 from labkit.results.comparison import Comparison
 
 MAX_RACE_SECONDS = 21.5
@@ -69,6 +71,14 @@ def test_the_description_has_the_number_of_tasks(name):
     assert all(f" {count} " in scenario.description for count in counts)
 
 
+def is_short_lived(result, worker):
+    """Return True if a scaler always removed this worker before the API was sure to report its load."""
+    if result.facts.scaling is None:
+        return False
+    connections = result.run.ledger.connection_times()[worker].connected
+    return all(end - start < FAST_LAG.gauges + SAMPLE_DELAY for start, end in connections)
+
+
 def chart_problems(comparison):
     """Return what is wrong with the load chart: too much hatching, or a worker whose load doesn't show."""
     slowest = max(result.makespan for result in comparison)
@@ -79,14 +89,17 @@ def chart_problems(comparison):
         if result.makespan * MANY_TIMES <= slowest:
             continue
         ledger = result.run.ledger
-        series = LoadSeries(result.run.loads, ledger.first_task_time())
+        series = series_of(ChartInput(result.name, result.run))
         hatched_seconds += series.unknown_share * series.duration
         seconds += series.duration
         for worker in result.run.workers:
             has_load = bool(ledger.delivered_to(worker)) and result.settings.get("ack") != "automatic"
-            peak = series.workers[worker].peak
-            if has_load != (peak > 0):
-                problems.append(f"with {result.name}, the peak of {worker} is {peak}")
+            curve = series.workers[worker]
+            # The API may never report on a worker that a scaler soon removes. Its row must be hatched, and not read 0.
+            if is_short_lived(result, worker) and not curve.known_seconds:
+                continue
+            if has_load != (curve.peak > 0):
+                problems.append(f"with {result.name}, the peak of {worker} is {curve.peak}")
     if hatched_seconds > MAX_HATCHED * seconds:
         problems.append(f"{hatched_seconds / seconds:.0%} of the chart is hatched")
     return problems
