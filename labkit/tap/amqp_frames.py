@@ -17,6 +17,7 @@ HEADER = b"AMQP\x00\x00\x09\x01"  # the first bytes of an AMQP 0-9-1 client
 # Older clients announce 0-9 or 0-8, and RabbitMQ speaks 0-9-1 with them as well.
 # https://github.com/rabbitmq/rabbitmq-server/blob/main/deps/rabbit/src/rabbit_reader.erl (handshake)
 HEADERS = (HEADER, b"AMQP\x01\x01\x00\x09", b"AMQP\x01\x01\x08\x00", b"AMQP\x01\x01\x09\x01")
+OTHER_PROTOCOL = "another protocol"  # neither TLS nor any version of AMQP
 METHOD, CONTENT, BODY = spec.FRAME_METHOD, spec.FRAME_HEADER, spec.FRAME_BODY
 _FRAME_TYPES = (METHOD, CONTENT, BODY, spec.FRAME_HEARTBEAT)
 _FRAME_HEAD = struct.Struct(">BHI")  # type, channel, size of the payload
@@ -125,7 +126,7 @@ def _protocol_name(first: bytes) -> str:
         return "TLS"
     if first[:4] == b"AMQP":
         return f"AMQP {first[5]}.{first[6]}" if len(first) >= 7 and first[5] else "another version of AMQP"
-    return "another protocol"
+    return OTHER_PROTOCOL
 
 
 def by_first_bytes(handlers: Mapping[Any, Any]) -> dict[bytes, tuple[Callable[[bytes], Any], Any, bool]]:

@@ -1,10 +1,12 @@
 """An answer is marked wrong only for the learner's own mistakes, never for a failure of the check or the broker."""
 
+import socket
 import ssl
 
 import pika
 import pytest
 from support.exercise_answers import variant
+from support.waiting import until
 
 from labkit import brokers, management
 from labkit.brokers.faults import can_alarm, memory_alarm
@@ -21,6 +23,7 @@ from labkit.exercises import (
     lesson_09,
     lesson_10,
 )
+from labkit.exercises.shared import harness
 from labkit.lab.stale_resources import owner
 from labkit.ledger import Ledger
 from labkit.lesson import votes
@@ -163,3 +166,17 @@ def test_an_answer_is_not_marked_when_the_tap_could_not_record_it(broker, report
     with pytest.raises(LabError, match="could not fully record.*hasn't been graded"):
         lesson_03.keep.check(variant(lesson_03.keep, {}))
     assert reported == []
+
+
+def test_a_stray_connection_to_the_tap_does_not_prevent_a_grade(broker, monkeypatch):
+    start_tap = harness.start_tap
+
+    def start_visited_tap(*arguments):
+        tap = start_tap(*arguments)
+        with socket.create_connection(("127.0.0.1", tap.port)) as browser:
+            browser.sendall(b"GET / HTTP/1.1\r\n\r\n")
+            until(lambda: tap.problems, "the tap to notice the request")
+        return tap
+
+    monkeypatch.setattr(harness, "start_tap", start_visited_tap)
+    assert lesson_03.keep.check(variant(lesson_03.keep, {})).mark is Mark.RIGHT

@@ -30,6 +30,7 @@ from labkit.exercises.shared.learner_errors import describe_error
 from labkit.exercises.shared.outages import is_about_the_answer, raise_after_outage
 from labkit.lab.stale_resources import owner
 from labkit.tap import amqp_events
+from labkit.tap.amqp_frames import OTHER_PROTOCOL
 from labkit.tap.trial import TrialQueues, WireLog, start_tap
 
 ARRIVAL_TIMEOUT = 0.5  # seconds until a published message must be in its queue; it takes milliseconds
@@ -116,7 +117,8 @@ class FunctionTrial:
         raise_after_outage(self._queues)
 
     def _raise_if_unrecorded(self) -> None:
-        if problems := self.tap.problems:
+        # The function uses pika, so another protocol comes from some other program, such as the port's previous client.
+        if problems := [problem for problem in self.tap.problems if OTHER_PROTOCOL not in problem]:
             raise CheckError(
                 f"The check itself failed because {problems[0]}. Your answer hasn't been graded.",
                 do="Run the cell again. If the check keeps failing, compare your answer with the solution.",
