@@ -26,7 +26,7 @@ from labkit.errors import (
     UsageError,
     WaitTimeoutError,
 )
-from labkit.lab import Lab
+from labkit.lab import Lab, completion
 from labkit.ledger import Ledger
 from labkit.management import http_client
 from labkit.results.run import Run
@@ -312,7 +312,9 @@ def test_a_management_api_that_fails_during_a_run_costs_metrics_but_no_task(sess
         assert run.counts.adds_up, "the queue depths come over AMQP"
 
 
-def test_finish_reports_that_a_workers_queue_was_deleted(session):
+def test_finish_reports_that_a_workers_queue_was_deleted(session, monkeypatch):
+    # Otherwise the run can end on its own, with the task lost, just before the timeout.
+    monkeypatch.setattr(completion, "IDLE_TIME", math.inf)
     queue = session.lab.queue("deleted")
     (worker,) = session.lab.workers(1, queue)
     with session.lab.channel() as channel:
