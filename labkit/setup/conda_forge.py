@@ -97,14 +97,9 @@ def _download(arguments: Sequence[str], attempt: Path, title: str) -> Path:
     python = base_python()  # .venv may be in the middle of being rebuilt
     libraries = attempt / "python"
     programs = attempt / "programs"
-    uv = python_packages.configured_uv()
-    requirements = python_packages.requirements_in([REQUIREMENTS])
-    check = [python, "-c", "import rattler, yaml"]
-    doing = "Downloading py-rattler (a client for conda-forge)"
-    # Without waiting for uv, because RabbitMQ still has to boot after its download.
-    if not python_packages.try_plain_download(uv, requirements, libraries, check, doing):
-        options = [f"--python={python}", f"--target={libraries}", f"--requirement={ROOT / REQUIREMENTS}"]
-        python_packages.prepare_uv().install(options, f"{doing} with uv")
+    uv = python_packages.prepare_uv()
+    options = [f"--python={python}", f"--target={libraries}", f"--requirement={ROOT / REQUIREMENTS}"]
+    uv.install(options, "Downloading py-rattler (a client for conda-forge)")
     command = [python, "-m", "labkit.setup.conda_installer", *arguments]
     command += [f"--target={programs}", f"--index-cache={attempt / 'index'}"]
     variables = uv.network_variables | {"PYTHONPATH": str(libraries), "PYTHONUTF8": "1"}

@@ -20,7 +20,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from labkit.base.log import ignoring, logger
 from labkit.base.notebook import in_notebook
 from labkit.base.paths import (
     INSTALLED,
@@ -51,8 +50,7 @@ UV_ERROR = re.compile(r"^(error:| *× ).*", re.MULTILINE | re.DOTALL)  # with it
 URL_LOGIN = re.compile(r"(?<=://)[^/\s]*@")
 MAX_REASON_LINES = 12
 
-# The packages and RabbitMQ are installed by two threads, and both need pip and uv.
-_asking_pip = threading.Lock()
+# The packages and RabbitMQ are installed by two threads, and both need uv.
 _fetching_uv = threading.Lock()
 
 
@@ -110,7 +108,7 @@ def prepare_uv() -> Uv:
     with _fetching_uv:
         uv = configured_uv()
         if not UV_PROGRAM.exists():
-            _fetch_uv(uv)
+            _fetch_uv()
     return uv
 
 
@@ -118,30 +116,13 @@ def configured_uv() -> Uv:
     """Return uv with pip's settings, whether or not it has been fetched. Raises SetupError."""
     for folder in (UV.parent, UV):
         require_trusted_owner(folder)
-    with _asking_pip:
-        listing = _pip_settings(tuple(_pip_command()), frozenset(os.environ.items()))
+    listing = _pip_settings(tuple(_pip_command()), frozenset(os.environ.items()))
     options, variables = uv_settings(listing)
     if _has_foreign_uv_settings():
         options.append("--no-config")
     if sys.platform == "win32":  # hard links can fail in a OneDrive folder, with error 396
         variables["UV_LINK_MODE"] = os.environ.get("UV_LINK_MODE", "copy")
     return Uv(options, variables)
-
-
-def try_plain_download(
-    uv: Uv, requirements: Sequence[str], folder: Path, check: Sequence[str], doing: str
-) -> bool:
-    """Unpack wheels into a new folder without an installer. Return True if the command ``check`` then works there."""
-    if "--no-index" in uv.options or "@" in uv.variables.get("UV_INDEX_URL", ""):
-        return False
-    command = [sys.executable, "-m", "labkit.setup.plain_wheels", str(folder), *requirements]
-    status, output = run(command, doing, cwd=ROOT, variables=uv.variables)
-    with ignoring(OSError):
-        if not status and not subprocess.run(check, cwd=folder, capture_output=True).returncode:
-            return True
-    logger.debug("The plain download of %s didn't work: %s", requirements, output)
-    shutil.rmtree(folder, ignore_errors=True)
-    return False
 
 
 @functools.cache
@@ -172,18 +153,10 @@ def _has_foreign_uv_settings() -> bool:
     return any(map(belongs_to_another_user, files))
 
 
-def _fetch_uv(uv: Uv) -> None:
-    """Download uv into the state folder. Raises SetupError."""
+def _fetch_uv() -> None:
+    """Download uv into the state folder with pip. Raises SetupError."""
     new = UV.with_name("uv-fetched").absolute()
     shutil.rmtree(new, ignore_errors=True)  # from a start that was killed
-    check = [str(new / UV_PROGRAM.relative_to(UV)), "--version"]
-    if not try_plain_download(uv, [UV_REQUIREMENT], new, check, "Downloading uv (a package installer)"):
-        _fetch_uv_with_pip(new)
-    shutil.rmtree(UV, ignore_errors=True)
-    new.rename(UV)
-
-
-def _fetch_uv_with_pip(folder: Path) -> None:
     options = [
         "--no-input",
         "--disable-pip-version-check",
@@ -195,11 +168,13 @@ def _fetch_uv_with_pip(folder: Path) -> None:
         "--implementation=py",
         "--abi=none",
     ]
-    options += ["--only-binary=:all:", "--no-deps", f"--target={folder}"]
+    options += ["--only-binary=:all:", "--no-deps", f"--target={new}"]
     command = [*_pip_command(), "install", *options, UV_REQUIREMENT]
-    code, output = run(command, "Downloading uv (a package installer) with pip", cwd=ROOT)
+    code, output = run(command, "Downloading uv (a package installer)", cwd=ROOT)
     if code:
         raise _failed(output)
+    shutil.rmtree(UV, ignore_errors=True)
+    new.rename(UV)
 
 
 def _wheel_of_pip() -> Path:

@@ -1,7 +1,6 @@
 """Downloads with the real py-rattler, from a mirror on loopback. test_fresh_clone.py uses the real channel."""
 
 import os
-import shutil
 import signal
 import ssl
 import subprocess
@@ -29,27 +28,11 @@ def uv(installation):
     return python_packages.prepare_uv()
 
 
-@pytest.fixture(scope="module")
-def download_once(tmp_path_factory):
-    """A replacement for ``try_plain_download`` that links to the files of its first download."""
-    cache = tmp_path_factory.mktemp("downloads") / "py-rattler"
-    download = python_packages.try_plain_download
-
-    def from_cache(uv, requirements, folder, check, doing):
-        if not cache.exists() and not download(uv, requirements, cache, check, doing):
-            return False
-        shutil.copytree(cache, folder, copy_function=os.link)
-        return True
-
-    return from_cache
-
-
 @pytest.fixture
-def lab_folder(tmp_path, monkeypatch, uv, download_once):
+def lab_folder(tmp_path, monkeypatch, uv):
     """The lab's state folder, with a space in its path. Only the test's conda settings apply."""
     forget_real_programs(tmp_path / "my lab", monkeypatch)
     monkeypatch.setattr(python_packages, "prepare_uv", lambda: uv)
-    monkeypatch.setattr(python_packages, "try_plain_download", download_once)
     monkeypatch.setenv("UV_CACHE_DIR", os.environ.get("UV_CACHE_DIR", str(Path.home() / ".cache" / "uv")))
     for name in [name for name in os.environ if name.startswith(("CONDA", "MAMBA", "XDG_CONFIG"))]:
         monkeypatch.delenv(name)

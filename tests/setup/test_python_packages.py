@@ -57,7 +57,6 @@ def test_uv_is_fetched_although_pip_is_configured_to_install_for_the_user(
 ):
     """The Microsoft Store's Python is configured like this."""
     monkeypatch.setenv("PIP_USER", "yes")
-    monkeypatch.setattr(python_packages, "try_plain_download", lambda *_: False)
     monkeypatch.setattr(python_packages, "UV", tmp_path / "uv")
     monkeypatch.setattr(
         python_packages, "UV_PROGRAM", tmp_path / "uv" / "bin" / python_packages.UV_PROGRAM.name
