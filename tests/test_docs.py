@@ -79,7 +79,8 @@ def commands():
 @pytest.mark.parametrize("line", commands())
 def test_every_command_is_accepted_as_it_is_written(line, capsys):
     words = shlex.split(line.replace("…", ""), comments=True)
-    argv = words if words and not words[0].startswith("-") else ["start", *words]
+    has_command = words and (words[0] == "--version" or not words[0].startswith("-"))
+    argv = words if has_command else ["start", *words]
     try:
         if len(argv) > 1:  # alone it is the name of a command in a sentence
             cli._parse(argv)
