@@ -66,6 +66,16 @@ def test_fails_alone(attempt):
     assert attempt == 1
     undecided.note("the race")
 """
+STORM_TESTS = """
+from support import undecided
+
+def pytest_generate_tests(metafunc):
+    metafunc.parametrize("seed", range(int(metafunc.config.option.storms or 1)))
+
+def test_storm(seed, attempt):
+    if (seed, attempt) == (2, 1):
+        undecided.note("the race")
+"""
 COSTLY_TESTS = """
 import time, pytest
 
@@ -123,6 +133,12 @@ def test_the_repeat_decides_the_exit_status(suite, name, status):
     (suite / "test_sample.py").write_text(UNDECIDED_TESTS, encoding="utf-8")
     assert phases.run_phases({"": ["-k", name]}) == status
     assert attempts(suite) == {name: 2}
+
+
+def test_a_case_that_an_option_added_can_be_repeated(suite):
+    (suite / "test_sample.py").write_text(STORM_TESTS, encoding="utf-8")
+    assert phases.run_phases({"": ["--storms", "3"]}) == 0
+    assert attempts(suite) == {"storm[0]": 1, "storm[1]": 1, "storm[2]": 2}
 
 
 def test_a_cell_that_was_too_busy_is_noted(monkeypatch):

@@ -23,6 +23,8 @@ from support import undecided
 from support.run_settings import KEEP_BROKERS
 
 ROOT = Path(__file__).resolve().parents[2]
+# These options of conftest.py decide which cases a test has, or what they do.
+CASE_OPTIONS = ("--storms", "--storm-seed", "--pairs-seed", "--leftovers", "--learners")
 FINISHED = (0, 1)  # pytest's exit statuses if it ran all tests, with or without failures
 INTERRUPTED = 2  # pytest's exit status after Ctrl-C
 CLEANUP_TIMEOUT = 60.0  # seconds that pytest has to clean up after Ctrl-C
@@ -58,9 +60,12 @@ def _options_for_repeat(phases):
     """Return the options with which a test runs as it did in these phases, and on the same kind of broker."""
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
     parser.add_argument("--night", action="store_true")
+    parser.add_argument("--pairs", dest="cases", action="append_const", const="--pairs", default=[])
     parser.add_argument("-n", "--numprocesses", default="0")
+    for option in CASE_OPTIONS:
+        parser.add_argument(option, dest="cases", action="append", default=[], type=f"{option}={{}}".format)
     given, _ = parser.parse_known_args([argument for arguments in phases.values() for argument in arguments])
-    return ["--night"] * given.night + ["--numprocesses=1"] * (given.numprocesses != "0")
+    return ["--night"] * given.night + ["--numprocesses=1"] * (given.numprocesses != "0") + given.cases
 
 
 def _run(phases, environment, undecided_file, summary):
