@@ -156,6 +156,10 @@ class Bill(Measure):
         seconds = self.value(result) * result.facts.conditions.speed_up
         return f"{seconds:,.0f}" if seconds >= 10 else f"{seconds:.2g}"
 
+    def clause(self, result: Result) -> str:
+        clause = super().clause(result)
+        return clause.removesuffix("s") if self.text(result) == "1" else clause
+
 
 def task_measure(
     statistic: Statistic, quantity: Literal["wait", "finish"], group: Group | None = None

@@ -238,6 +238,10 @@ def unchecked_numbers(sentence, comparison, runs):
         lambda missing, total: (int(missing), int(total)) == (1, comparison[0].total),
     )
     check(
+        r"(?<=out of order) instead of (\d+)",
+        lambda count: int(count) in [naive.out_of_order() for naive in runs.values() if naive not in named],
+    )
+    check(
         r"finished (\d+) tasks? out of order",
         lambda count: int(count) in [naive.out_of_order() for naive in named],
     )

@@ -12,6 +12,7 @@ from support.simulated_runs import fault, scripted, simulated, workload
 from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.results import Comparison, scaling_causes
+from labkit.results.measures import WORKER_SECONDS
 from labkit.results.scaling import Reading, Scaling, Shift
 
 pytestmark = pytest.mark.quick
@@ -67,6 +68,11 @@ def test_a_fixed_team_is_paid_until_the_last_task_finishes():
     assert costs(simulated("a", workload(5, 1), 3)) == (15, 3, 0)
     (modeled,) = simulate(["prefetch"], [5, 1], 3, seconds_per_dot=1, overhead=0)
     assert costs(modeled) == (15, 3, 0)
+
+
+@pytest.mark.parametrize(("seconds", "cost"), [(1, "1 worker-second"), (11, "11 worker-seconds")])
+def test_only_a_cost_of_one_is_singular(seconds, cost):
+    assert WORKER_SECONDS.clause(simulated("a", workload(seconds), 1)).endswith(f" {cost}")
 
 
 def test_a_worker_is_paid_from_joining_until_it_crashes_and_while_it_reconnects():
