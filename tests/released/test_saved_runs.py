@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit import charts
+from labkit import charts, compare
 from labkit.compare import Study
 from labkit.ledger.lab_actions import Action
 from labkit.playground import saved_comparison
@@ -138,3 +138,9 @@ def test_a_study_of_a_release_opens_with_the_same_table(release, has_seeds, tmp_
     assert (study.summary is None) == has_seeds
     table, *_ = study.save(tmp_path)
     assert_same_numbers(rows(folder / "curves.csv"), rows(table))
+
+
+def test_a_new_study_has_the_released_columns_in_the_same_positions(tmp_path):
+    table, *_ = compare.study(["prefetch"], workers=2, vary="utilization=0.5,0.7", seeds=2).save(tmp_path)
+    released = list(rows(FOLDER / "study-0.8" / "curves.csv")[0])
+    assert list(rows(table)[0])[: len(released)] == released

@@ -26,6 +26,8 @@ UNITS = {"hours": 3600.0, "minutes": 60.0, "seconds": 1.0, "milliseconds": 0.001
 MIN_UNITS = 5  # a unit is used once a value is this many of it
 SUFFIXES = ("", "_low", "_high")  # of the columns for an ``Estimate``
 FLAGS = {"winner": "bool", "settles": "boolean", "seeds": "int64", "simulated": "bool"}
+# These follow the flags, so that a program that reads ``curves.csv`` by position keeps working.
+LAST_MEASURES = ("worker_seconds", "peak_workers", "interrupted")
 MARKS = {"*": "wins", "+": "backlog still growing", "!": "some tasks weren't done"}
 
 
@@ -141,20 +143,25 @@ def _records(curves: Curves) -> list[dict[str, Any]]:
         {
             **({curves.axis.name: point.value} if curves.axis.name else {}),
             "strategy": point.strategy,
-            **{
-                column + suffix: number
-                for column in measures
-                for suffix, number in zip(SUFFIXES, point.estimates[column], strict=True)
-            },
+            **_estimates(point, [column for column in measures if column not in LAST_MEASURES]),
             "winner": point.wins,
             # Tasks that were never done leave no trace in the waits.
             "settles": point.settles if point.complete else None,
             "seeds": curves.seeds,
             "simulated": curves.simulated,
+            **_estimates(point, [column for column in measures if column in LAST_MEASURES]),
         }
         for points in curves.points
         for point in points
     ]
+
+
+def _estimates(point: Point, measures: list[str]) -> dict[str, float]:
+    return {
+        column + suffix: number
+        for column in measures
+        for suffix, number in zip(SUFFIXES, point.estimates[column], strict=True)
+    }
 
 
 def _csv_cell(value: float | str | None) -> str:
