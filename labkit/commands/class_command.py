@@ -58,8 +58,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         choices=["own", "wait"],
         default="own",
         help="how to run lessons that restart or benchmark the broker: 'own' (the default) gives each learner a"
-        " private broker, and 'wait' uses the shared broker, where a lesson waits for you to do any restart."
-        " Lessons 09 and 10 always get private brokers",
+        " private broker, and 'wait' uses the shared broker, where lessons show recorded results or cut"
+        " connections instead of restarting it. Lessons 09 and 10 always get private brokers",
     )
     parser.add_argument(
         "--lan",
