@@ -5,9 +5,10 @@ any language, and ``Loads.reconcile`` can check them against the lab's own recor
 """
 
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
-from labkit.loads.loads import Loads, Sample
+from labkit.loads.loads import Loads
 from labkit.loads.reconcile import Reconciliation, expected_loads, reconcile
 from labkit.loads.sampler import LoadSampler
+from labkit.loads.samples import Sample
 
 __all__ = [
     "COUNTED", "Load", "LoadSampler", "Loads", "Reconciliation", "RunningTotal", "Sample", "expected_loads",

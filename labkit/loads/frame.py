@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.base.frames import TEXT, frame_of_rows
 from labkit.loads.load import COUNTED
-from labkit.loads.loads import Loads, Sample
+from labkit.loads.samples import Sample, SampledLoads
 from labkit.loads.series import LoadSeries
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ COUNTS = (
 DTYPES = {"seconds": "float64", "worker": TEXT, **dict.fromkeys(COUNTS, "Int64"), "at_least": "boolean"}
 
 
-def loads_frame(loads: Loads) -> DataFrame:
+def loads_frame(loads: SampledLoads) -> DataFrame:
     """Return a row for each sample and worker."""
     samples = sorted(loads.samples, key=attrgetter("time"))
     origin = samples[0].time if loads.origin is None and samples else loads.origin or 0.0
@@ -46,7 +46,7 @@ def loads_frame(loads: Loads) -> DataFrame:
     return frame_of_rows(rows, DTYPES)
 
 
-def _undercounted(loads: Loads, samples: list[Sample]) -> set[str]:
+def _undercounted(loads: SampledLoads, samples: list[Sample]) -> set[str]:
     """Return the workers whose last sample may fall short of their totals."""
     workers = set()
     for last in samples[-1].loads if samples else ():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from labkit.loads.load import Load, total
-from labkit.loads.loads import Loads
+from labkit.loads.samples import SampledLoads
 
 
 class Handover(NamedTuple):
@@ -20,7 +20,7 @@ class Handover(NamedTuple):
     requeued: dict[str, int]
 
 
-def find_handover(loads: Loads) -> Handover | None:
+def find_handover(loads: SampledLoads) -> Handover | None:
     """Return the tasks that moved after a disconnect; None if the redeliveries may have another cause."""
     finals = list(loads.final.values())
     gone = [load for load in finals if loads.is_gone(load) and (load.late or _unanswered(load))]

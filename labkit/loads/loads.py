@@ -3,73 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from dataclasses import asdict, replace
+from typing import TYPE_CHECKING, Any
 
 from labkit.base.words import plural
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger
 from labkit.loads.load import Balance, Load, total
 from labkit.loads.reconcile import Reconciliation, expected_loads, reconcile
+from labkit.loads.samples import Depth, QueueSample, Sample, SampledLoads
 
 if TYPE_CHECKING:
     from pandas import DataFrame
 
 
-class Depth(NamedTuple):
-    """How many messages the management API reports for the queues."""
-
-    ready: int
-    unacknowledged: int
-
-
-class QueueSample(NamedTuple):
-    """One queue in one sample of the management API.
-
-    Attributes:
-        name: The queue's name.
-        depth: Its ``ready`` and ``unacknowledged`` messages, or None if it hasn't reported them.
-        consumers: The workers that it delivers to, which excludes those on standby.
-    """
-
-    name: str
-    depth: Depth | None
-    consumers: tuple[str, ...] = ()
-
-
-@dataclass(frozen=True)
-class Sample:
-    """The broker's counts at one point in time.
-
-    Attributes:
-        time: Seconds since recording began.
-        loads: Each worker's counts, from the management API.
-        ready: The number of ready messages. The lab reads it over AMQP, so it is more current than the API's.
-        unacknowledged: The number of unacknowledged messages across all workers.
-        leader: In a cluster, the node that leads the first quorum queue.
-        term: That leader's Raft term.
-        committed: The length of the leader's committed Raft log.
-        online: The nodes that have a running replica of that queue.
-        api_depth: The ready and unacknowledged messages according to the management API, or None if a queue hasn't
-            reported yet.
-        queues: Each queue's ``name``, ``depth`` and ``consumers``, from the management API. It is empty if the API
-            listed none, and in runs saved before release 0.8.
-    """
-
-    time: float
-    loads: tuple[Load, ...]
-    ready: int
-    unacknowledged: int
-    leader: str = ""
-    term: int = 0
-    committed: int = 0
-    online: tuple[str, ...] = ()
-    api_depth: Depth | None = None
-    queues: tuple[QueueSample, ...] = ()
-
-
-@dataclass
-class Loads:
+class Loads(SampledLoads):
     """Everything that the broker counted during a run.
 
     Attributes:
@@ -86,15 +34,6 @@ class Loads:
         origin: When the run's first task was published, on the samples' clock. It is None for a watch.
     """
 
-    final: dict[str, Load] = field(default_factory=dict)
-    samples: list[Sample] = field(default_factory=list)
-    total: Load | None = None
-    settled: bool = True
-    problem: str = ""
-    statistics_age: float | None = None
-    note: str = ""
-    origin: float | None = field(default=None, compare=False)
-
     def __repr__(self) -> str:
         workers = {*self.final, *(load.worker for sample in self.samples for load in sample.loads)}
         return f"<Loads: {plural(len(self.samples), 'sample')} of {plural(len(workers), 'worker')}>"
@@ -106,7 +45,8 @@ class Loads:
         ``delivered``, ``acknowledged``, ``redelivered``, ``raw_unacknowledged``, ``direct_ready`` and ``at_least``. A
         count is missing wherever the management API had none. The manual's page on pandas defines every column.
         """
-        from labkit.loads.frame import loads_frame  # which builds on this module
+        # Most scripts never need a series, so they start faster without its modules.
+        from labkit.loads.frame import loads_frame
 
         return loads_frame(self)
 
@@ -118,11 +58,6 @@ class Loads:
         return reconcile(
             self.final, expected_loads(ledger), self.total, self.settled, reconnected=reconnected
         )
-
-    def is_gone(self, load: Load) -> bool:
-        """Return True if the worker with this final load disconnected, and wasn't back in the last sample."""
-        last_loads = self.samples[-1].loads if self.samples else ()
-        return load.stale and not any(last.worker == load.worker and not last.stale for last in last_loads)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the counts as dictionaries and lists that can be saved as JSON."""

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from labkit.base.words import natural
-from labkit.loads.loads import Depth, QueueSample, Sample
+from labkit.loads.samples import Depth, QueueSample, Sample
 
 UNLISTED = ""  # stands for a consumer whose worker the API doesn't name
 

@@ -30,8 +30,9 @@ from labkit.loads.attribution import Attribution
 from labkit.loads.carryover import Carryover
 from labkit.loads.common_prefix import common_prefix
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
-from labkit.loads.loads import Depth, Loads, QueueSample, Sample
+from labkit.loads.loads import Loads
 from labkit.loads.reconcile import certain_deliveries, expected_loads
+from labkit.loads.samples import Depth, QueueSample, Sample
 from labkit.management import Management
 from labkit.management.api_objects import DEFAULT_AGE, Channel, Queue
 from labkit.management.prometheus import Raft

@@ -16,9 +16,9 @@ from dataclasses import replace
 from labkit.loads.curve import Curve, Peak, Period, highest, merged, periods, summed, without
 from labkit.loads.handover import find_handover
 from labkit.loads.load import Load, total
-from labkit.loads.loads import Depth, Loads, Sample
 from labkit.loads.ownership import QueueHistory, queue_histories
 from labkit.loads.readings import FAST_LAG, SLOW_LAG, Reading, limited, readings
+from labkit.loads.samples import Depth, Sample, SampledLoads
 from labkit.management.api_objects import FRESH_AGE
 
 
@@ -45,7 +45,7 @@ class LoadSeries:
 
     def __init__(
         self,
-        loads: Loads,
+        loads: SampledLoads,
         origin: float | None = None,
         *,
         scrolls: bool = False,
@@ -272,7 +272,7 @@ class LoadSeries:
         )
 
 
-def _has_complete_totals(loads: Loads) -> bool:
+def _has_complete_totals(loads: SampledLoads) -> bool:
     """Return True if the workers' totals include every delivery."""
     workers = total(loads.final.values())
     if loads.total is None or loads.total.at_least:

@@ -15,8 +15,8 @@ from typing import NamedTuple
 
 from labkit.base.words import called, natural
 from labkit.loads.curve import periods
-from labkit.loads.loads import Depth, QueueSample, Sample
 from labkit.loads.ownership import UNLISTED
+from labkit.loads.samples import Depth, QueueSample, Sample
 from labkit.loads.series import LoadSeries
 
 MIN_SHARE = 0.1  # of the time, for uneven load to be worth a mention

@@ -10,7 +10,7 @@ from labkit.base.words import called, natural
 from labkit.charts import loads_chart
 from labkit.charts.chart import Chart
 from labkit.loads import Load, Loads, Sample, total
-from labkit.loads.loads import Depth, QueueSample
+from labkit.loads.samples import Depth, QueueSample
 from labkit.watch import summary
 from labkit.watch.queue_watch import QueueWatch, clients_of
 from labkit.watch.readings import one_line

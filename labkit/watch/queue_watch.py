@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from labkit.base.words import duration, plural, some
 from labkit.loads.load import Load
-from labkit.loads.loads import Depth, Loads, QueueSample, Sample
+from labkit.loads.loads import Loads
+from labkit.loads.samples import Depth, QueueSample, Sample
 from labkit.loads.uneven import UnevenLoad
 from labkit.management import Queue
 from labkit.watch.balance import MessageBalance, balance, closing, deliveries, finished, opening

@@ -9,7 +9,8 @@ from dataclasses import replace
 
 from labkit.base.words import some
 from labkit.loads.load import Load
-from labkit.loads.loads import Depth, Loads, QueueSample, Sample
+from labkit.loads.loads import Loads
+from labkit.loads.samples import Depth, QueueSample, Sample
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import UnevenLoad, is_numbered, uneven_load
 from labkit.watch import causes
