@@ -24,7 +24,7 @@ from labkit.errors import UsageError
 from labkit.management.prometheus import GLOBAL
 
 LONGEST_TASK = 15.0  # seconds that a healthy worker may need for one task
-LONGEST_WAIT = 10.0  # seconds that a message may wait in its queue
+LONGEST_WAIT = 10.0  # seconds that a message may wait before a worker starts on it
 LOOP_REDELIVERIES = 5  # fewer redeliveries than this are not a loop
 BACKLOG_NOISE = 3  # messages by which a backlog may grow without an alert
 MIN_RANGE = 3  # seconds; a range in PromQL has to span several scrapes, and the lab scrapes once per second
@@ -170,7 +170,8 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
     Args:
         longest_task: How many seconds your longest task takes. Until that much time has passed, a busy worker looks
             exactly like a stuck one, so the alerts about progress wait at least this long.
-        longest_wait: How many seconds a message may wait in its queue before it's delivered to a worker.
+        longest_wait: How many seconds a message may wait before a worker starts on it. ``OldestTooOld`` allows for
+            both times together, because RabbitMQ counts a message's age until it's acknowledged.
 
     Raises:
         UsageError: If either argument isn't a valid number of seconds.
@@ -182,6 +183,7 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
     """
     task = max(1, math.ceil(checks.seconds("longest_task", longest_task)))
     wait = checks.seconds("longest_wait", longest_wait)
+    max_age = wait + task
     short = max(MIN_RANGE, task // 3)
     ready = f"{QUEUE}messages_ready"
     acknowledged = _per_queue("increase", ACKNOWLEDGED)
@@ -266,9 +268,9 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
         ),
         Rule(
             "OldestTooOld",
-            f"The oldest ready or unacknowledged message is more than {wait:g} s old.",
-            f"time() - ({QUEUE}head_message_timestamp > 0) > {wait:g}",
-            _in_any_queue(lambda before, now: now.oldest > wait),
+            f"The oldest ready or unacknowledged message is more than {max_age:g} s old.",
+            f"time() - ({QUEUE}head_message_timestamp > 0) > {max_age:g}",
+            _in_any_queue(lambda before, now: now.oldest > max_age),
             for_=2,
             per_queue=True,
         ),

@@ -1,5 +1,6 @@
 """Alerts: raised by what is wrong on the real broker, silent before, and each rule by what its sentence says."""
 
+import contextlib
 import time
 from dataclasses import replace
 
@@ -9,7 +10,7 @@ from support.threads import new_threads
 from support.waiting import until
 
 from labkit import tasks
-from labkit.alerts import RULES, Detection, MetricsReader, Snapshot, Watcher, named
+from labkit.alerts import RULES, Detection, MetricsReader, Snapshot, Watcher, named, rules_for
 from labkit.alerts.rules import before
 from labkit.commands import cli
 from labkit.errors import BrokerDownError, ManagementError, UsageError, WaitTimeoutError
@@ -129,6 +130,33 @@ def test_the_age_of_the_oldest_message_is_that_of_its_timestamp(lab, home, chann
     camera.close()
 
 
+def test_a_message_in_progress_is_too_old_only_after_the_longest_wait_and_the_longest_task(
+    lab, home, channel
+):
+    import pika
+
+    ages = {lab.queue("just started"): 20, lab.queue("almost done"): 200, lab.queue("overdue"): 400}
+    for queue, age in ages.items():
+        channel.basic_publish("", queue, b"", pika.BasicProperties(timestamp=int(time.time()) - age))
+        until(lambda queue=queue: channel.basic_get(queue)[0], "the delivery")
+    with contextlib.closing(MetricsReader(home, ages)) as reader:
+
+        def is_reported():
+            return all(queue.unacknowledged and queue.oldest for queue in reader.take().activity.values())
+
+        until(is_reported, "the ages of the unacknowledged messages")
+        snapshot = reader.take()
+    assert snapshot.ready == 0
+    rule = named("OldestTooOld", rules_for(longest_task=300))
+    assert [ages[queue] for queue in rule.true_for([snapshot])] == [400]
+
+
+@pytest.mark.parametrize(("age", "expected"), [(359, False), (361, True)])
+def test_the_limit_on_the_age_is_the_sum_of_both_times(age, expected):
+    rule = named("OldestTooOld", rules_for(longest_task=300, longest_wait=60))
+    assert rule.test(WELL, later(oldest=age)) == expected
+
+
 @pytest.mark.parametrize(
     ("name", "now"),
     [
@@ -140,7 +168,7 @@ def test_the_age_of_the_oldest_message_is_that_of_its_timestamp(lab, home, chann
         ("Unroutable", later(unroutable=1)),
         ("BacklogGrows", later(queues={"jobs": (30, 2)})),
         ("WaitsTooLong", later(queues={"jobs": (300, 2)}, acknowledged=100)),
-        ("OldestTooOld", later(oldest=11.0)),
+        ("OldestTooOld", later(oldest=26.0)),
         ("ResourceAlarm", later(alarms=1)),
         ("BrokerAway", Snapshot(time=5.0, down=True)),
     ],
