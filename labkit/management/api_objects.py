@@ -445,26 +445,6 @@ def object_at(row: Any, *path: str) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def policy_for(queue: str, policies: Iterable[Row]) -> dict[str, Any]:
-    """Return the definition of the policy that applies to a queue of this name: of several, that of highest priority.
-
-    https://www.rabbitmq.com/docs/policies#how-policies-work
-    """
-    matching = [
-        row
-        for row in policies
-        if string_at(row, "apply-to") != "exchanges" and _matches(string_at(row, "pattern"), queue)
-    ]
-    return object_at(max(matching, key=lambda row: integer_at(row, "priority"), default={}), "definition")
-
-
-def _matches(pattern: str, name: str) -> bool:
-    try:
-        return re.search(pattern, name) is not None
-    except re.error:  # RabbitMQ's patterns are Perl's
-        return False
-
-
 def short_node_name(name: str) -> str:
     """Return "a" for "a@localhost", but "rabbit@host" as it is: every such node is called rabbit."""
     short = name.partition("@")[0]

@@ -26,11 +26,11 @@ from labkit.management.api_objects import (
     Queue,
     integer_at,
     object_at,
-    policy_for,
     short_node_name,
     string_at,
 )
 from labkit.management.http_client import ANSWER_TIMEOUT
+from labkit.management.policies import policy_for
 from labkit.management.shared_listing import SharedListing
 
 PAGE_SIZE = 500  # queues in one answer
@@ -53,7 +53,7 @@ def of(broker: HasManagement) -> Management:
     """Return a management API client for ``broker``, using its credentials and virtual host.
 
     Raises:
-        ManagementError: The URL of the broker's management API is unknown.
+        ManagementError: The URL of the broker's management API is unknown, or the API wasn't found.
     """
     if not broker.management_urls:
         raise ManagementError(
@@ -173,7 +173,7 @@ class Management(ApiClient):
         for row in rows:
             if "effective_policy_definition" not in row:
                 policies = self._list(f"policies/{self._vhost}") if policies is None else policies
-                row["effective_policy_definition"] = policy_for(string_at(row, "name"), policies)
+                row["effective_policy_definition"] = policy_for(row, policies)
         return [Queue.read(row) for row in rows]
 
     def delete_queue(self, name: str) -> None:
