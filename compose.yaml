@@ -149,4 +149,4 @@ configs:
   advanced.config:
     # These settings aren't in rabbitmq.conf, because a RabbitMQ version that doesn't know them would refuse to boot.
     content: |
-      [{rabbit, [{permit_deprecated_features, #{transient_nonexcl_queues => ${LABKIT_PERMIT_TRANSIENT:-true}}}, {consumer_disconnected_timeout, 1000}, {quorum_tick_interval, 500}]}].
+      [{rabbit, [{permit_deprecated_features, #{management_metrics_collection => true, transient_nonexcl_queues => ${LABKIT_PERMIT_TRANSIENT:-true}}}, {consumer_disconnected_timeout, 1000}, {quorum_tick_interval, 500}]}].

@@ -124,14 +124,16 @@ def advanced_config(*, permit_transient: bool = True) -> str:
     """Return the ``advanced.config``, which gives 4.3 the behaviour of the versions before it.
 
     By itself 4.3 refuses non-durable queues (https://www.rabbitmq.com/docs/deprecated-features), and a quorum queue
-    keeps the messages of a dead node's workers for a minute, because the workers may reconnect.
+    keeps the messages of a dead node's workers for a minute, because the workers may reconnect. The management
+    API's statistics are deprecated too, so a later version may deny them by default.
 
     ``rabbitmq.conf`` has keys for these settings, but a RabbitMQ that does not know a key refuses to boot with it. It
     ignores unknown settings in this file.
     """
     value = "true" if permit_transient else "false"
     return (
-        f"[{{rabbit, [{{permit_deprecated_features, #{{transient_nonexcl_queues => {value}}}}},"
+        "[{rabbit, [{permit_deprecated_features,"
+        f" #{{management_metrics_collection => true, transient_nonexcl_queues => {value}}}}},"
         f" {{consumer_disconnected_timeout, {DISCONNECTED_TIMEOUT}}}, {{quorum_tick_interval, {QUORUM_TICK}}}]}}].\n"
     )
 

@@ -19,4 +19,4 @@ spec:
       management.sample_retention_policies.basic.minute = 1
       management.sample_retention_policies.detailed.10 = 1
     advancedConfig: |
-      [{rabbit, [{permit_deprecated_features, #{transient_nonexcl_queues => true}}, {consumer_disconnected_timeout, 1000}, {quorum_tick_interval, 500}]}].
+      [{rabbit, [{permit_deprecated_features, #{management_metrics_collection => true, transient_nonexcl_queues => true}}, {consumer_disconnected_timeout, 1000}, {quorum_tick_interval, 500}]}].
