@@ -158,6 +158,9 @@ class Broker(ABC):
         """Unfreeze the broker after :meth:`pause`."""
         raise self._not_ours("resume")
 
+    def locate_management(self) -> None:  # noqa: B027
+        """Find a remote broker's management API, or raise ``ManagementError``. The lab's own brokers know theirs."""
+
     def exists(self) -> bool:
         """Return True if the broker has been started before and hasn't been deleted, so it may hold messages."""
         return True

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import os
 import re
@@ -10,12 +11,19 @@ from urllib.parse import SplitResult, quote, unquote, urlsplit, urlunsplit
 
 from labkit.base.ca_file import authority, trusting
 from labkit.base.log import ignoring
-from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback, endpoint
-from labkit.errors import BrokerDownError, LabError, ManagementError, UsageError
-from labkit.management import Management
-from labkit.management.api_client import NotFoundError
+from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback, Status, endpoint
+from labkit.errors import AccessRefusedError, BrokerDownError, LabError, ManagementError, UsageError
+from labkit.management import Management, Prometheus, Raft
+from labkit.management.api_client import NotFoundError, NotSentError
+from labkit.management.api_objects import string_at
 
 AMQP_PORTS, MANAGEMENT_PORT, PROMETHEUS_PORT = (5672, 5671), 15672, 15692
+HTTPS_PORTS = (
+    15671,
+    MANAGEMENT_PORT,
+    443,
+)  # RabbitMQ's usual one, HTTPS in place of HTTP, and hosted brokers'
+MAX_PORT = 65535
 LOCATE_TIMEOUT = 2.0  # seconds for an answer of each possible management address
 READY_TIMEOUT = 10.0  # seconds until a remote broker must accept messages
 
@@ -29,17 +37,23 @@ class RemoteBroker(Broker):
     def __init__(
         self, amqp_url: str, management_url: str | None = None, prometheus_url: str | None = None
     ) -> None:
-        """The last two default to ports 15672 and 15692 of the same host; ``""`` means that there is none.
+        """The last two default to the usual ports of the same host; ``""`` means that there is none.
 
-        For a cluster they have as many URLs, in the same order. If AMQP has an unusual port, ``locate_management``
-        finds the others.
+        For a cluster they have as many URLs, in the same order. With TLS there are several usual ports, which are
+        tried when an address is first needed. Without it, ``locate_management`` handles an unusual AMQP port.
         """
-        self._located, self._metrics_given = management_url is not None, prometheus_url is not None
+        self._located = management_url is not None
+        self._has_searched = False
+        self._metrics_located = prometheus_url is not None
         self._addresses: dict[str, Address] = {}
         self._management: tuple[str, str] | None = None
-        each = itertools.zip_longest(*map(_split, (amqp_url, management_url, prometheus_url)))
-        for amqp, management, prometheus in each:
-            address = self._address(amqp or "", management, prometheus)
+        self._uses_tls = amqp_url.strip().lower().startswith("amqps:")
+        pages = _split(management_url)
+        for amqp, management, prometheus in itertools.zip_longest(
+            _split(amqp_url), pages, _split(prometheus_url)
+        ):
+            # A login for the given API must not go to an address that the lab has guessed for another node.
+            address = self._address(amqp or "", pages[-1] if management is None else management, prometheus)
             self._addresses[endpoint(address.amqp)] = address
         self.default_vhost = unquote(urlsplit(self._first.amqp).path[1:]) or "/"
 
@@ -47,8 +61,10 @@ class RemoteBroker(Broker):
         parts = _parse(amqp_url, "LABKIT_AMQP_URL", ("amqp", "amqps"), "amqp://user:password@host:5672/%2F")
         host = f"[{parts.hostname}]" if ":" in (parts.hostname or "") else parts.hostname
         if management_url is None:
-            scheme = "http" if parts.scheme == "amqp" else "https"
-            management_url = f"{scheme}://{host}:{MANAGEMENT_PORT}"
+            management_url = f"http://{host}:{MANAGEMENT_PORT}"
+            # All nodes get the first node's login.
+            if self._uses_tls or parts.scheme == "amqps":
+                management_url = f"https://{host}:{HTTPS_PORTS[0]}"
         if prometheus_url is None:
             prometheus_url = f"http://{host}:{PROMETHEUS_PORT}"
         if prometheus_url:
@@ -107,40 +123,178 @@ class RemoteBroker(Broker):
         with ignoring(ManagementError):  # the first request to the API raises it again
             self.locate_management()
 
-    def locate_management(self) -> None:
-        """Find the management API of a broker on an unusual AMQP port, unless LABKIT_MANAGEMENT_URL has its address.
+    # ---- finding the management API and the metrics -------------------------------------------
 
-        The second broker of a machine usually has all ports higher by the same number. A container may have only
-        some of them mapped to other ports. Raises ManagementError with the addresses that were tried if none is right.
+    @property
+    def management_urls(self) -> tuple[str, ...]:
+        """The management URLs of all nodes. With TLS, this raises ManagementError if the API can't be found."""
+        if self._uses_tls:
+            self.locate_management()
+        return tuple(dict.fromkeys(super().management_urls))
+
+    @property
+    def management_url(self) -> str | None:
+        self._search_once()
+        return super().management_url
+
+    @property
+    def prometheus_urls(self) -> tuple[str, ...]:
+        self._locate_metrics()
+        return super().prometheus_urls
+
+    @property
+    def prometheus_url(self) -> str | None:
+        self._locate_metrics()
+        return super().prometheus_url
+
+    def status(self, node: str | None = None) -> Status:
+        self._search_once()
+        return super().status(node)
+
+    def raft(self, queue: str) -> dict[str, Raft]:
+        self._locate_metrics()
+        return super().raft(queue)
+
+    def locate_management(self) -> None:
+        """Find each node's management API on the node's own host, unless LABKIT_MANAGEMENT_URL has its address.
+
+        Raises:
+            ManagementError: No node's API was found. The message lists the addresses that were tried.
         """
+        if self._located:
+            return
+        self._has_searched = True
+        errors: dict[str, ManagementError] = {}
+        ports: dict[int | None, int | None] = {}  # of the API, by AMQP port
         for node, address in self._addresses.items():
-            port = urlsplit(address.amqp).port
-            if self._located or address.management is None or port in (None, *AMQP_PORTS):
-                continue
-            step = port - AMQP_PORTS[0]
-            shifted = address.management.replace(f":{MANAGEMENT_PORT}", f":{MANAGEMENT_PORT + step}")
-            pages = [shifted, address.management] if MANAGEMENT_PORT + step < 65536 else [address.management]
-            found = next((page for page in pages if self._is_page_of(node, page)), None)
-            if found is None:
-                raise ManagementError(
-                    f"The management API of the broker at {self.address(node)} was not found at {' or '.join(pages)}.",
-                    do="Set LABKIT_MANAGEMENT_URL to the API's URL, or enable the management plugin: "
-                    "rabbitmq-plugins enable rabbitmq_management",
-                    url=pages[0],
-                )
-            metrics = address.prometheus
-            if found == shifted and metrics and not self._metrics_given:
-                metrics = metrics.replace(f":{PROMETHEUS_PORT}", f":{PROMETHEUS_PORT + step}")
-            self._addresses[node] = replace(address, management=found, prometheus=metrics)
+            try:
+                page = self._find_page(node)
+            except ManagementError as error:
+                errors[node] = error
+            else:
+                self._use_page(node, page)
+                ports[urlsplit(address.amqp).port] = urlsplit(page).port
+        if not ports:
+            raise next(iter(errors.values()))
+        for node in errors:
+            # It may only be down, so assume that it's set up like the other nodes.
+            address = self._addresses[node]
+            page = _possible_pages(address)[0]
+            self._use_page(node, _with_port(page, ports.get(urlsplit(address.amqp).port)))
         self._located = True
 
-    def _is_page_of(self, node: str, page: str) -> bool:
-        """Return True if the management API at ``page`` is that of this node's cluster, and not another broker's."""
-        greeting = self.greeting(node) or {}
-        api = Management(page, *self.management_credentials, self.vhost, LOCATE_TIMEOUT)
-        with api, ignoring(LabError, NotFoundError):
-            return api.overview().cluster_name == greeting.get("cluster_name")
-        return False
+    def _search_once(self) -> None:
+        """Look for the API over TLS, for a caller that can do without it."""
+        if self._uses_tls and not self._has_searched:
+            with ignoring(ManagementError):
+                self.locate_management()
+
+    def _find_page(self, node: str) -> str:
+        """Return the URL of the management API that belongs to this node's cluster, or raise ManagementError."""
+        address = self._addresses[node]
+        pages = _possible_pages(address)
+        is_usual = _shift(address) == 0
+        if is_usual and len(pages) == 1:
+            return pages[0]
+        greeting = self.greeting(node)
+        if greeting is None and not is_usual:
+            # The usual ports may be another broker's, and only the greeting could tell.
+            raise ManagementError(
+                f"The management API was not found, because the broker at {node} isn't responding.",
+                do="Check the broker's URL, or set LABKIT_MANAGEMENT_URL to the API's URL.",
+            )
+        problems: dict[str, LabError] = {}
+        for page in pages:
+            try:
+                self._check_page(page, string_at(greeting, "cluster_name"))
+            except (AccessRefusedError, ManagementError) as error:
+                problems[page] = error
+            else:
+                return page
+        for page, problem in problems.items():
+            # Only RabbitMQ gives a reason. The first request then explains what's wrong with the login.
+            if is_usual and isinstance(problem, AccessRefusedError) and problem.reply_text:
+                return page
+        raise _not_found(node, problems)
+
+    def _check_page(self, page: str, cluster_name: str) -> None:
+        """Raise an error unless ``page`` is the API of this cluster, or of any cluster if the name is unknown."""
+        with Management(page, *self.management_credentials, self.vhost, LOCATE_TIMEOUT) as api:
+            if self._uses_tls:  # a firewall may drop the packets for several of the ports
+                api.stop_retrying()
+            try:
+                # Without statistics, even a busy broker responds quickly.
+                overview = api.get("overview", disable_stats="true")
+            except NotFoundError as error:
+                raise api.not_rabbitmq() from error
+        if cluster_name and string_at(overview, "cluster_name") != cluster_name:
+            raise ManagementError(f"The server at {page} doesn't belong to this broker.", url=page)
+
+    def _use_page(self, node: str, page: str) -> None:
+        """Record the node's API. If its port is shifted like the AMQP port, then so is that of the metrics."""
+        address = self._addresses[node]
+        metrics = address.prometheus
+        shift = _shift(address)
+        if metrics and not self._metrics_located and urlsplit(page).port == MANAGEMENT_PORT + shift:
+            metrics = _with_port(metrics, min(PROMETHEUS_PORT + shift, MAX_PORT))
+        self._addresses[node] = replace(address, management=page, prometheus=metrics)
+
+    def _locate_metrics(self) -> None:
+        """With TLS, switch to the metrics' HTTPS port if it responds. Metrics are fetched without a login."""
+        if not self._uses_tls or self._metrics_located or not self.running():
+            return
+        self._search_once()
+        self._metrics_located = True
+        encrypted = {node: _encrypted_metrics(address) for node, address in self._addresses.items()}
+        with (
+            ignoring(ManagementError),
+            contextlib.closing(Prometheus([*encrypted.values()], LOCATE_TIMEOUT)) as metrics,
+        ):
+            metrics.stop_retrying()
+            metrics.detailed()
+            for node, url in encrypted.items():
+                self._addresses[node] = replace(self._addresses[node], prometheus=url)
+
+
+def _shift(address: Address) -> int:
+    """Return how far the AMQP port is from the usual one. A machine's second broker often shifts all ports alike."""
+    port = urlsplit(address.amqp).port
+    return 0 if port is None or port in AMQP_PORTS else port - AMQP_PORTS[0]
+
+
+def _possible_pages(address: Address) -> list[str]:
+    """Return the URLs at which a node's API may be, the most likely first. They differ only in their ports."""
+    page = address.management or ""
+    ports = list(HTTPS_PORTS) if page.startswith("https:") else [MANAGEMENT_PORT]
+    shift = _shift(address)
+    if shift and MANAGEMENT_PORT + shift <= MAX_PORT:
+        ports.insert(0, MANAGEMENT_PORT + shift)
+    return [_with_port(page, port) for port in dict.fromkeys(ports)]
+
+
+def _encrypted_metrics(address: Address) -> str:
+    """Return the HTTPS counterpart of a node's metrics URL. RabbitMQ's TLS ports are one below the plain ones."""
+    parts = urlsplit(address.prometheus or "")
+    return _with_port(parts._replace(scheme="https").geturl(), (parts.port or PROMETHEUS_PORT) - 1)
+
+
+def _not_found(node: str, problems: dict[str, LabError]) -> ManagementError:
+    """Return the error that lists the addresses that were tried, and what was wrong with any that responded."""
+    responses = [problem for problem in problems.values() if not isinstance(problem, NotSentError)]
+    what = [f"The management API of the broker at {node} was not found at {' or '.join(problems)}."]
+    what += [problem.what for problem in responses]
+    do = ["Set LABKIT_MANAGEMENT_URL to the API's URL."]
+    do += [problem.do for problem in responses if problem.do]
+    if not responses:
+        do.append(
+            "If the management plugin is disabled, enable it: rabbitmq-plugins enable rabbitmq_management"
+        )
+    return ManagementError(" ".join(what), do=" ".join(dict.fromkeys(do)), url=next(iter(problems)))
+
+
+def _with_port(url: str, port: int | None) -> str:
+    """Return a URL that ends in a port, with this port instead. None leaves it unchanged."""
+    return url if port is None else f"{url.rpartition(':')[0]}:{port}"
 
 
 def _with_vhost(url: str, name: str) -> str:

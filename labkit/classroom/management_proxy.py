@@ -12,10 +12,12 @@ fetched without the broker's credentials, so no spelling of a path can get more 
 from __future__ import annotations
 
 import base64
+import functools
 import hmac
 import os
 import re
 import secrets
+from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
 
 from jupyter_server.base.handlers import JupyterHandler
@@ -24,7 +26,12 @@ from tornado import web
 from tornado.httpclient import AsyncHTTPClient, HTTPError, HTTPRequest, HTTPResponse
 
 from labkit.base.ca_file import authority
+from labkit.base.log import ignoring
 from labkit.base.notebook_server import FORWARDED
+from labkit.errors import ManagementError
+
+if TYPE_CHECKING:
+    from labkit.brokers import Broker
 
 PATH = "labkit/management/"  # followed by host and port of the broker's own page
 ANSWER_TIMEOUT = 20.0  # seconds
@@ -177,18 +184,27 @@ async def _forward(handler: web.RequestHandler, target: str, *, with_credentials
         raise web.HTTPError(502, f"RabbitMQ isn't responding at {address}: {error}") from error
 
 
+@functools.lru_cache(maxsize=1)
+def _shared_broker(settings: tuple[str | None, ...]) -> Broker:
+    """Return the same broker while its ``settings`` stay the same, so that its API is only looked for once."""
+    from labkit.brokers.remote_broker import RemoteBroker
+
+    return RemoteBroker.from_environment()
+
+
 def _find_page(address: str) -> tuple[str, tuple[str, str]]:
     """Return the URL of the management page at ``address``, with user and password. Raises HTTPError for any other."""
     from labkit.brokers.compose_broker import ComposeBroker  # takes a while to import
     from labkit.brokers.private_broker import PrivateBroker
-    from labkit.brokers.remote_broker import RemoteBroker
 
     ours = [kind(cluster=cluster) for kind in (PrivateBroker, ComposeBroker) for cluster in (False, True)]
-    shared = [RemoteBroker.from_environment()] if os.environ.get("LABKIT_AMQP_URL") else []
+    settings = (os.environ.get("LABKIT_AMQP_URL"), os.environ.get("LABKIT_MANAGEMENT_URL"))
+    shared = [_shared_broker(settings)] if settings[0] else []
     for broker in (*shared, *(each for each in ours if each.in_use())):
-        for url in broker.management_urls:
-            if urlsplit(url).netloc == address:
-                return url.rstrip("/"), broker.management_credentials
+        with ignoring(ManagementError):
+            for url in broker.management_urls:
+                if urlsplit(url).netloc == address:
+                    return url.rstrip("/"), broker.management_credentials
     raise web.HTTPError(
         502, f"The lab has no broker running at {address}. Start it, and rerun the notebook cell."
     )

@@ -31,10 +31,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print the state; return 1 if an alert would be raised, else 0. The findings don't affect the status."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.brokers.remote_broker import RemoteBroker
     from labkit.watch import metrics
 
     broker = arguments.running_broker(args.url)
-    if isinstance(broker, RemoteBroker):
-        broker.locate_management()
+    broker.locate_management()
     return 1 if metrics.report(broker, has_url=bool(args.url), queue=args.queue, seconds=args.seconds) else 0

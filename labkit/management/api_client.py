@@ -11,9 +11,15 @@ from requests.exceptions import InvalidSchema, InvalidURL, MissingSchema
 from urllib3.exceptions import NameResolutionError, NewConnectionError, ReadTimeoutError
 
 from labkit.base.ca_file import why_refused
+from labkit.base.log import ignoring
 from labkit.base.words import without_logins
 from labkit.errors import AccessRefusedError, ManagementError
 from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient, Traffic
+
+# https://www.rabbitmq.com/docs/deprecated-features
+METRICS_FEATURE = "management_metrics_collection"
+PERMIT_METRICS = f"deprecated_features.permit.{METRICS_FEATURE} = true"
+NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")  # what OpenSSL makes of a response in plain HTTP
 
 
 class NotFoundError(Exception):
@@ -128,7 +134,7 @@ class ApiClient:
                 raise self.not_rabbitmq() from error
             content = None
         reason = str(content.get("reason") or "") if isinstance(content, dict) else ""
-        if status == 401 and self._http.redirected_to:
+        if (status == 401 or 300 <= status < 400) and self._http.redirected_to:
             raise ManagementError(
                 f"{self.url} redirects to {self._http.redirected_to}, and the lab doesn't send your login to another"
                 " address.",
@@ -168,6 +174,9 @@ class ApiClient:
             kind = NotSentError if isinstance(error, requests.ConnectTimeout) else ManagementError
             what = f"The management API at {self.url} didn't respond within {timeout:g} seconds."
             do = "The machine may be very busy, or a firewall may be dropping the packets. Try again."
+        elif isinstance(error, requests.exceptions.SSLError) and why_refused(cause) in NOT_TLS:
+            what = f"The server at {self.url} doesn't use TLS."
+            do = "Enable HTTPS on the broker. To send your password unencrypted instead, use an http:// URL."
         elif isinstance(error, requests.exceptions.SSLError):
             what = (
                 f"The connection to the management API at {self.url} cannot be trusted: {why_refused(cause)}."
@@ -205,11 +214,28 @@ class ApiClient:
 
     def no_metrics(self) -> ManagementError:
         """Return the error to raise when the broker is configured not to collect metrics for the management API."""
-        return ManagementError(
-            f"The broker at {self.url} has its statistics disabled: it is configured not to collect metrics for the"
-            " management API.",
-            do="Remove management_agent.disable_metrics_collector = true from its configuration, and restart it. The"
+        cause = "it is configured not to collect metrics for the management API"
+        do = (
+            "Remove management_agent.disable_metrics_collector = true from its configuration, and restart it. The"
             " plain Docker image has that setting, so use an image whose tag ends in -management. If the setting isn't"
-            " there, remove management.disable_stats, and permit the deprecated feature management_metrics_collection.",
+            f" there, remove management.disable_stats, and set {PERMIT_METRICS}."
+        )
+        if self._denies_metrics():
+            cause = f"it denies the deprecated feature {METRICS_FEATURE}"
+            do = f"Set {PERMIT_METRICS} in its rabbitmq.conf, and restart it."
+        return ManagementError(
+            f"The broker at {self.url} has its statistics disabled: {cause}. The lab needs them to count each"
+            " worker's messages.",
+            do=do,
             url=self.url,
         )
+
+    def _denies_metrics(self) -> bool:
+        """Return True if the broker reports that it denies the feature. RabbitMQ 3.13 and earlier never do."""
+        # This bypasses ``get``, whose errors can lead back here.
+        with ignoring(ManagementError, ValueError, TypeError, KeyError):
+            _, body = self._fetch("GET", f"{self.url}/api/deprecated-features", self.timeout)
+            return any(
+                row["name"] == METRICS_FEATURE and row["state"] == "denied" for row in json.loads(body)
+            )
+        return False

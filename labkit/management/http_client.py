@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from typing import Any
-from urllib.parse import quote, urlsplit
+from urllib.parse import quote, urljoin, urlsplit
 
 import requests
 from requests.adapters import HTTPAdapter
@@ -16,6 +16,7 @@ from urllib3.util import Retry
 
 from labkit.base.ca_file import authority
 from labkit.base.log import ignoring, logger
+from labkit.base.words import without_logins
 
 PUBLIC_AUTHORITIES = requests.utils.DEFAULT_CA_BUNDLE_PATH  # a file that comes with requests
 ANSWER_TIMEOUT = 5.0  # seconds
@@ -50,12 +51,12 @@ class HttpClient:
 
     Attributes:
         retry_after: How many seconds the last response asked the client to wait, or 0.
-        redirected_to: The address that the last request was redirected to without its login, or "".
+        redirected_to: The address that the last request was redirected to, if its login wasn't sent there, or "".
     """
 
     def __init__(self, url: str, *, accept: str, auth: tuple[str, str] | None = None) -> None:
         self.traffic = Traffic()
-        self._session = requests.Session()
+        self._session = _Session()
         self.retry_after = 0.0
         self.redirected_to = ""
         if auth is not None and not auth[0]:
@@ -91,14 +92,40 @@ class HttpClient:
             self._session.close()  # the request opens a new connection
         self._last_request = now
         self.retry_after = 0.0
+        if self._session.auth is None and url.startswith("http:") and "@" not in url:
+            # Otherwise, requests would send the host's login from ~/.netrc unencrypted.
+            more["auth"] = lambda request: request
         answer = self._session.request(method, url, timeout=timeout, verify=self._verify, **more)
         self.traffic.requests += 1
         self.traffic.received += answer.raw.tell()
         self.traffic.decoded += len(answer.content)
         self.retry_after = _seconds_until(answer.headers.get("Retry-After", ""))
-        has_lost_login = answer.history and "Authorization" not in answer.request.headers
-        self.redirected_to = answer.url.partition("?")[0].partition("/api/")[0] if has_lost_login else ""
+        target = ""
+        if answer.is_redirect:
+            target = urljoin(answer.url, answer.headers["Location"])
+        elif answer.history and "Authorization" not in answer.request.headers:
+            target = answer.url
+        self.redirected_to = without_logins(target.partition("?")[0].partition("/api/")[0])
         return answer.status_code, answer.content
+
+
+class _Session(requests.Session):
+    """A session that follows no redirect from HTTPS to plain HTTP, and takes no request's body to another address.
+
+    requests only removes the login from such a request, but a body can contain a password too.
+    """
+
+    def get_redirect_target(self, resp: requests.Response) -> str | None:
+        location = super().get_redirect_target(resp)
+        if location is None:
+            return None
+        source = urlsplit(resp.url)
+        target = urlsplit(urljoin(resp.url, location))
+        if source.scheme == "https" and target.scheme != "https":
+            return None
+        if resp.request.body and self.should_strip_auth(resp.url, target.geturl()):  # type: ignore[no-untyped-call]
+            return None
+        return location
 
 
 class _BearerToken(AuthBase):

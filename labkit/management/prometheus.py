@@ -70,6 +70,10 @@ class Prometheus:
         """Close the HTTP connection. It is safe to call this more than once."""
         self._http.close()
 
+    def stop_retrying(self) -> None:
+        """Don't repeat failed requests from now on."""
+        self._http.stop_retrying()
+
     def totals(self, *prefixes: str) -> dict[str, float]:
         """Return the broker-wide metrics whose names begin with any of the ``prefixes``, summed over their labels.
 
@@ -121,7 +125,8 @@ class Prometheus:
             raise ManagementError(
                 f"The lab couldn't fetch metrics from {shown} ({type(error).__name__}).",
                 do="Check that the broker is running and that its Prometheus plugin is enabled"
-                " (`rabbitmq-plugins enable rabbitmq_prometheus`). For a remote broker, set LABKIT_PROMETHEUS_URL.",
+                " (`rabbitmq-plugins enable rabbitmq_prometheus`). For a remote broker, set LABKIT_PROMETHEUS_URL."
+                " The usual ports are 15692 for HTTP and 15691 for HTTPS.",
                 url=shown,
             ) from error
         text = body.decode(errors="replace")

@@ -144,7 +144,7 @@ def test_the_management_api_of_a_broker_on_an_unusual_port_is_found(broker, monk
     amqp, page = (urlsplit(url).port for url in (broker.amqp_url, broker.management_url))
     monkeypatch.setattr(remote_broker, "AMQP_PORTS", (amqp - step,))
     monkeypatch.setattr(remote_broker, "MANAGEMENT_PORT", page - step)
-    monkeypatch.setattr(RemoteBroker, "_is_page_of", only_at(page, RemoteBroker._is_page_of))
+    monkeypatch.setattr(RemoteBroker, "_check_page", only_at(page, RemoteBroker._check_page))
     found = RemoteBroker(url_of(broker))
     if step:
         found.locate_management()
@@ -164,12 +164,23 @@ def test_the_metrics_of_a_broker_are_not_taken_for_its_management_api(broker, mo
 
 def only_at(port, ask):
     """Send no request to another port than the broker's own, which may be another program's."""
-    return lambda self, node, page: urlsplit(page).port == port and ask(self, node, page)
+
+    def check(self, page, cluster_name):
+        if urlsplit(page).port != port:
+            raise ManagementError("Nothing is listening there.")
+        ask(self, page, cluster_name)
+
+    return check
 
 
 def test_the_error_for_a_missing_management_api_has_the_addresses_that_were_tried(monkeypatch):
+    def refuse(self, page, cluster_name):
+        asked.append(page)
+        raise ManagementError("Nothing is listening there.")
+
     asked = []
-    monkeypatch.setattr(RemoteBroker, "_is_page_of", lambda self, node, page: asked.append(page))
+    monkeypatch.setattr(RemoteBroker, "greeting", lambda self, node: {"cluster_name": "ours"})
+    monkeypatch.setattr(RemoteBroker, "_check_page", refuse)
     with pytest.raises(ManagementError, match="LABKIT_MANAGEMENT_URL") as error:
         RemoteBroker("amqp://127.0.0.1:5850/").locate_management()
     assert asked == ["http://127.0.0.1:15850", "http://127.0.0.1:15672"]

@@ -254,7 +254,6 @@ def test_user_password_and_vhost_come_from_the_url():
     assert (remote.username, remote.password, remote.vhost) == ("me", "p@ss", "team/a")
     assert remote.address() == "rabbit.example:5671"
     assert "p%40ss" not in repr(remote.addresses)
-    assert remote.management_url == "https://rabbit.example:15672"
     parameters = remote.parameters("worker-1", heartbeat=5)
     assert parameters.virtual_host == "team/a"
     assert parameters.ssl_options is not None
