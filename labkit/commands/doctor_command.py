@@ -20,7 +20,7 @@ from labkit.base.ports import port_free, wanted_port
 from labkit.base.progress import say
 from labkit.base.words import plural
 from labkit.commands import arguments
-from labkit.errors import EngineError, LabError
+from labkit.errors import AccessRefusedError, EngineError, LabError
 from labkit.setup import bootstrap, conda_forge, docker_cli, node_version
 from labkit.setup.find_programs import COUNTS_DEAD_LETTERS, RabbitMQ, find_rabbitmq
 from labkit.setup.jupyter_settings import FIRST_PORT
@@ -160,10 +160,19 @@ def _management() -> Iterator[Diagnosis]:
     if broker is not None and broker.running():
         from labkit import management
 
-        api = management.of(broker)
-        yield Diagnosis(f"RabbitMQ {api.overview().rabbitmq_version} at {broker.management_url}")
+        broker.locate_management()
+        with management.of(broker) as api:
+            yield Diagnosis(f"RabbitMQ {api.overview().rabbitmq_version} at {broker.management_url}")
+            try:
+                alarms = api.alarms()
+            except AccessRefusedError:
+                yield Diagnosis(
+                    f"user {api.username} can't see the nodes' memory and disk alarms without the 'monitoring' tag,"
+                    " so they weren't checked"
+                )
+                return
         do = "Free up some disk space or memory. Until you do, RabbitMQ will block publishers."
-        for alarm in api.alarms():
+        for alarm in alarms:
             resource = "disk space" if alarm.resource == "disk" else alarm.resource
             yield Diagnosis(f"node {alarm.node} is low on {resource}", do, failed=True)
 

@@ -74,6 +74,24 @@ def test_a_wrong_password_fails_with_a_remedy(broker, doctor):
     assert "→ Check the username and password" in said
 
 
+def test_a_user_without_the_monitoring_tag_passes(lab, doctor):
+    vhost = lab.broker.vhost
+    name = f"learner-{vhost}"
+    lab.management.put(f"users/{name}", {"password": "secret", "tags": "management"})
+    try:
+        lab.management.put(f"permissions/{vhost}/{name}", {"configure": ".*", "write": ".*", "read": ".*"})
+        status, said = doctor(
+            "management API",
+            LABKIT_BROKER="remote",
+            LABKIT_AMQP_URL=f"amqp://{name}:secret@{lab.broker.address()}/{vhost}",
+            LABKIT_MANAGEMENT_URL=lab.broker.management_url,
+        )
+    finally:
+        lab.management.delete_tenant("users", name)
+    assert status == 0
+    assert [mark for mark, _ in findings(said)["management_API"]] == ["ok", "ok"]
+
+
 def test_a_remote_broker_that_is_down_fails(doctor):
     status, said = doctor("broker", LABKIT_BROKER="remote", LABKIT_AMQP_URL="amqp://127.0.0.1:9")
     assert status == 1
