@@ -25,7 +25,7 @@ MIN_SHARE = 0.1  # of the time, for uneven load to be worth a mention
 class UnevenSample(NamedTuple):
     """A sample in which the ``busy`` workers had these loads, while the ``idle`` ones had nothing to do.
 
-    It was taken at ``time``, and stands for ``seconds``. It ``spans_queues`` if only a sibling had an idle worker.
+    It was taken at ``time``, and stands for ``seconds``. It ``spans_queues`` if the queue delivers to no idle worker.
     """
 
     time: float
@@ -33,6 +33,18 @@ class UnevenSample(NamedTuple):
     busy: Mapping[str, int]
     idle: frozenset[str]
     spans_queues: bool
+
+
+class Surroundings(NamedTuple):
+    """What a series of one queue leaves out of a sample.
+
+    Attributes:
+        idle: Idle workers that could share the load, although the queue doesn't deliver to them.
+        loads: The whole load of each worker that also has other queues.
+    """
+
+    idle: set[str]
+    loads: Mapping[str, int]
 
 
 @dataclass(frozen=True)
@@ -105,20 +117,17 @@ def is_numbered(queue: str) -> bool:
     return re.search(r"\d", queue) is not None
 
 
-def uneven_load(series: LoadSeries, idle_elsewhere: Sequence[bool] = ()) -> UnevenLoad:
-    """Return how uneven the load was.
-
-    ``idle_elsewhere`` says for each sample whether a sibling queue that isn't in the series had an idle worker.
-    """
-    measured = _measure(series, idle_elsewhere, 0)
+def uneven_load(series: LoadSeries, surroundings: Sequence[Surroundings] = ()) -> UnevenLoad:
+    """Return how uneven the load was. If the series lacks some queues, pass the ``surroundings`` of each sample."""
+    measured = _measure(series, surroundings, 0)
     if measured.is_lasting:
         return measured
     # If messages arrive in step with RabbitMQ's reports, a worker with time to spare has one in every report.
-    lenient = _measure(series, idle_elsewhere, 1)
+    lenient = _measure(series, surroundings, 1)
     return lenient if lenient.is_lasting else measured
 
 
-def _measure(series: LoadSeries, idle_elsewhere: Sequence[bool], idle_load: int) -> UnevenLoad:
+def _measure(series: LoadSeries, surroundings: Sequence[Surroundings], idle_load: int) -> UnevenLoad:
     found = []
     total = 0.0
     for index, (start, end) in enumerate(periods(series.times)):
@@ -130,8 +139,8 @@ def _measure(series: LoadSeries, idle_elsewhere: Sequence[bool], idle_load: int)
         # With automatic acknowledgement, the broker has no idea how many messages a worker is holding.
         for automatic in (load.worker for load in sample.loads if load.automatic):
             held.pop(automatic, None)
-        outsiders = {UNLISTED} if idle_elsewhere and idle_elsewhere[index] else set()
-        parts = list(_uneven_queues(_queues(sample), held, outsiders, idle_load))
+        outside = surroundings[index] if surroundings else Surroundings(set(), {})
+        parts = list(_uneven_queues(_queues(sample), held, outside, idle_load))
         if parts and end > start:
             busy = {name: load for loads, _, _ in parts for name, load in loads.items()}
             idle = frozenset().union(*(names for _, names, _ in parts))
@@ -146,13 +155,15 @@ def _queues(sample: Sample) -> Sequence[QueueSample]:
 
 
 def _uneven_queues(
-    queues: Sequence[QueueSample], held: Mapping[str, int], outsiders: set[str], idle_load: int
+    queues: Sequence[QueueSample], held: Mapping[str, int], outside: Surroundings, idle_load: int
 ) -> Iterator[tuple[dict[str, int], set[str], bool]]:
     """Yield the busy workers of each queue, their idle peers, and whether those all belong to sibling queues."""
     ready = {queue.name: queue.depth.ready if queue.depth else 0 for queue in queues}
     supplied = {name for queue in queues if ready[queue.name] for name in queue.consumers}
-    idle = {name for name, load in held.items() if load <= idle_load} - supplied
-    by_family: defaultdict[str, set[str]] = defaultdict(outsiders.copy)
+    idle = {
+        name for name, load in held.items() if max(load, outside.loads.get(name, 0)) <= idle_load
+    } - supplied
+    by_family: defaultdict[str, set[str]] = defaultdict(outside.idle.copy)
     for queue in queues:
         by_family[family(queue.name)] |= idle.intersection(queue.consumers)
     for queue in queues:

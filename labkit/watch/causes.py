@@ -9,10 +9,10 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from labkit.base.words import duration, plural
+from labkit.base.words import duration, natural, plural, some
 from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import MAX_CAUSES, Cause
-from labkit.watch.readings import MAX_LAG, WorkerReading
+from labkit.watch.readings import MAX_LAG, WorkerReading, one_line
 from labkit.watch.windows import climbs, has_drained
 
 Causes = tuple[Cause, ...]
@@ -42,6 +42,7 @@ ADD_DEAD_LETTERS = (
 )
 NO_FIX = "None is needed in that case."
 MAX_LOW_PREFETCH = 10  # a higher prefetch count is rarely what holds a worker back
+MAX_NAMED = 4  # queues in a sentence
 KEEP_UP = "Add workers or speed up the tasks"
 
 SKIPPED_ACK = Cause(
@@ -55,6 +56,11 @@ HANGS = Cause(
     "Take a stack dump of the worker. If you know how long a task may take, pass --longest-task.",
     "If it hangs, add a timeout and restart the worker, which requeues what it holds. A long task only needs a"
     " lower prefetch count if messages wait behind it.",
+)
+BUSY_ELSEWHERE = Cause(
+    "The worker is busy with another of its queues, and this queue's messages are waiting their turn.",
+    "Its log shows tasks from the other queue being finished.",
+    "Set a low prefetch count so that the queues take turns, or give each queue its own workers.",
 )
 IN_PROGRESS = Cause(
     "The worker is processing all of them at once.",
@@ -95,6 +101,12 @@ CRASH = Cause(
     "A message crashes the worker, and does so again each time it's redelivered.",
     "The worker's log shows a crash or an out-of-memory kill, always on the same message.",
     "Fix the crash. To get past such a message, use a quorum queue with a delivery limit and a dead-letter queue.",
+)
+STOPPED = Cause(
+    "Something is stopping busy workers, such as an autoscaler, a deployment or a memory limit.",
+    "Look for scaling events, restarts and kills at the times when the workers left.",
+    "Let each worker finish its task before it's stopped. An autoscaler must count unacknowledged messages as well as"
+    " ready ones.",
 )
 WORKER_DOWN = Cause(
     "No worker is running, or it consumes from another queue or virtual host.",
@@ -179,10 +191,16 @@ def has_short_timeout(evidence: QueueEvidence) -> bool:
     return evidence.consumer_timeout is not None and evidence.consumer_timeout <= SHORT_TIMEOUT
 
 
-def standstill(evidence: QueueEvidence, names: Sequence[str], *, keeps_receiving: bool) -> Causes:
-    """Return why these workers may hold messages without acknowledging any."""
+def standstill(
+    evidence: QueueEvidence, names: Sequence[str], seconds: float, *, keeps_receiving: bool
+) -> Causes:
+    """Return why these workers may have held messages for this many seconds without acknowledging any."""
     if _is_dramatiq_delay(evidence):
         return (delayed(evidence),)
+    # If several workers have other queues on their channels, the API doesn't say which of them has the messages.
+    holders = names or [name for name, worker in evidence.now.workers.items() if worker.load.unacknowledged]
+    if holders and all(evidence.is_busy_elsewhere(name, seconds) for name in holders):
+        return (BUSY_ELSEWHERE,)
     is_celery = "Celery" in evidence.clients
     workers = evidence.now.workers.values()
     holds_one = all(worker.load.unacknowledged <= 1 for worker in workers) or all(
@@ -228,6 +246,7 @@ def piling_up(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes
         climbs([reading.consumers for reading in evidence.readings]) and LEAKED_CONSUMERS,
         "Celery" in evidence.clients and delayed(evidence),
         late_limit(evidence),
+        _single_active(evidence),
         *_vanished(evidence),
         is_small_share and "Celery" not in evidence.clients and SKIPPED_ACK,
         too_slow,
@@ -249,7 +268,7 @@ def long_held(evidence: QueueEvidence) -> Causes:
 def too_slow(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
     """Return why messages may be waiting in the queue, although the workers acknowledge some."""
     active = evidence.active
-    held = sum(worker.load.unacknowledged for worker in active)
+    held = min(evidence.counts[-1].unacknowledged, sum(worker.load.unacknowledged for worker in active))
     turnover = held * evidence.seconds / max(1, evidence.work_done)
     is_celery = "Celery" in evidence.clients
     capacity = Cause(
@@ -257,11 +276,7 @@ def too_slow(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
         "The workers are busy all the time, or are waiting for a database or another service.",
         f"{KEEP_UP}.{_workers_needed(evidence, arrived, finished)}",
     )
-    standby = Cause(
-        "The queue has a single active consumer, so the other workers get nothing.",
-        "The table marks them as standby.",
-        "Split the work over several queues, or speed up the tasks. More workers on this queue won't help.",
-    )
+    single_active = _single_active(evidence)
     polling = Cause(
         "Clients poll with basic.get, which fetches one message per round trip, and may sleep in between.",
         "Look for basic_get, get or receive in a loop.",
@@ -274,18 +289,20 @@ def too_slow(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
         "Raise the prefetch count to at least the batch size.",
     )
     low_prefetch = Cause(
-        "The prefetch count is lower than what a worker could process at once, or than a slow network needs.",
+        "The prefetch count is holding the workers back. They may be holding messages rather than processing them,"
+        " for example until a retry is due, or be able to process more at once.",
         "The workers have idle threads or CPU while messages are ready.",
-        "Raise the prefetch count to at least the worker's concurrency.",
+        "Let retries wait in a delay queue. Raise the prefetch count to at least the worker's concurrency, or higher on"
+        " a slow network.",
     )
     return best(
-        bool(evidence.queue and evidence.queue.setting("single-active-consumer")) and standby,
+        single_active,
         evidence.is_polled and polling,
         *_vanished(evidence),
         bool(evidence.batch_size) and batches,
         is_celery and turnover >= SLOW_TURNOVER and CELERY_RATE_LIMIT,
         not evidence.now.consumers and not evidence.is_polled and ON_DEMAND,
-        capacity,
+        not single_active and capacity,
         is_celery and delayed(evidence),
         is_celery and CELERY_RATE_LIMIT,
         not is_celery
@@ -324,7 +341,7 @@ def requeueing(evidence: QueueEvidence, *, may_never_succeed: bool) -> Causes:
 def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> Causes:
     """Return why workers may leave with messages that they haven't acknowledged."""
     missed_heartbeats = _missed_heartbeats(evidence)
-    may_miss_heartbeats = not evidence.workers or bool(_heartbeat(evidence))
+    may_miss_heartbeats = not evidence.workers or 0 < _heartbeat(evidence) <= evidence.usual_stay
     crash = CRASH
     if evidence.delivery_limit is not None:
         fix = "Fix the crash, and lower the prefetch count so that fewer good messages are returned along with it."
@@ -332,13 +349,16 @@ def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> C
     if evidence.lapsed >= max(1, len(evidence.departures)):
         return _vanished(evidence)
     is_planned = is_keeping_up and finished > 0
+    # One bad message can't bring down several workers that are each stuck on different ones.
+    is_stopped = not finished and evidence.leave_together
     return best(
         has_short_timeout(evidence) and _timed_out(evidence),
         _outlasts_heartbeats(evidence) and missed_heartbeats,
         is_planned and PLANNED_EXIT,
         bool(finished) and not is_planned and CHANNEL_ERROR,
-        crash,
-        CHANNEL_ERROR,
+        not is_stopped and crash,
+        not finished and STOPPED,
+        _may_acknowledge_wrongly(evidence) and CHANNEL_ERROR,
         may_miss_heartbeats and missed_heartbeats,
         bool(finished) and PLANNED_EXIT,
         _timed_out(evidence),
@@ -363,7 +383,7 @@ def no_workers(evidence: QueueEvidence, *, is_parking: bool, may_delay: bool, ha
         left_messages and has_short_timeout(evidence) and NOT_RESUBSCRIBED,
         WORKER_DOWN,
         not evidence.counts[-1].delivered and not is_parking and not may_delay and CANNOT_SUBSCRIBE,
-        left_messages and CHANNEL_ERROR,
+        left_messages and _may_acknowledge_wrongly(evidence) and CHANNEL_ERROR,
         bool(evidence.counts[-1].delivered) and not is_parking and NOT_RESUBSCRIBED,
         not is_parking and not may_delay and ON_DEMAND,
     )
@@ -405,12 +425,36 @@ def _vanished(evidence: QueueEvidence) -> Causes:
     return best(bool(evidence.vanished and evidence.now.consumers) and gone)
 
 
+def _single_active(evidence: QueueEvidence) -> Cause | None:
+    """Return why only one worker gets the messages, if the queue has a single active consumer."""
+    if not evidence.queue or not evidence.queue.setting("single-active-consumer"):
+        return None
+    for worker in evidence.active:
+        if worker.overall and evidence.now.spare_workers:
+            queues = sorted(map(one_line, worker.overall.queues), key=natural)
+            return Cause(
+                f"One worker, {worker.load.worker}, is active on {len(queues):,} queues ({some(queues, MAX_NAMED)}),"
+                " while another has no messages. RabbitMQ doesn't spread single active consumers over the workers.",
+                "The table marks the other workers as standby.",
+                "Make each worker subscribe to its own share of the queues first, and to the rest later as a standby."
+                " More workers won't help on their own.",
+            )
+    return Cause(
+        "The queue has a single active consumer, so it delivers nothing to the other workers.",
+        "The table marks them as standby.",
+        "Split the work over several queues, or speed up the tasks. More workers on this queue won't help.",
+    )
+
+
 def _workers_needed(evidence: QueueEvidence, arrived: int, finished: int) -> str:
     count = len(evidence.active)
     if not count or not arrived > finished > 0 or evidence.now.unlisted:
         return ""
+    # This queue's rate says little about the capacity of a worker that also serves others.
+    if any(evidence.now.held_elsewhere(name) for name in evidence.now.workers):
+        return ""
     needed = math.ceil(count * arrived / finished)
-    return f" At these rates, it would take roughly {needed:,} workers instead of {count:,} to keep up."
+    return f" At these rates, it would take at least {needed:,} workers instead of {count:,} to keep up."
 
 
 def delayed(evidence: QueueEvidence) -> Cause:
@@ -437,6 +481,11 @@ def _is_dramatiq_delay(evidence: QueueEvidence) -> bool:
     return evidence.queue is not None and evidence.queue.name.endswith(".DQ")
 
 
+def _may_acknowledge_wrongly(evidence: QueueEvidence) -> bool:
+    """Return True if the queue has ever had an acknowledgement, or a worker has lost just its channel."""
+    return bool(evidence.finished[-1] or evidence.lapsed)
+
+
 def _heartbeat(evidence: QueueEvidence) -> int:
     return min((worker.heartbeat for worker in evidence.workers.values() if worker.heartbeat), default=0)
 
@@ -444,7 +493,7 @@ def _heartbeat(evidence: QueueEvidence) -> int:
 def _outlasts_heartbeats(evidence: QueueEvidence) -> bool:
     """Return True if the workers have been silent for long enough to miss their heartbeats."""
     heartbeat = _heartbeat(evidence)
-    return 0 < heartbeat <= max(MAX_LAG, *evidence.pauses)
+    return 0 < heartbeat <= min(evidence.usual_stay, max(MAX_LAG, *evidence.pauses))
 
 
 def _missed_heartbeats(evidence: QueueEvidence) -> Cause:
@@ -459,7 +508,7 @@ def _missed_heartbeats(evidence: QueueEvidence) -> Cause:
 
 def _timed_out(evidence: QueueEvidence) -> Cause | None:
     timeout = evidence.consumer_timeout
-    if timeout is None:
+    if timeout is None or timeout > evidence.usual_stay:
         return None
     effect = "cancels the consumer" if evidence.now.broker.version >= (4, 3) else "closes its channel"
     return Cause(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import math
 import re
+import statistics
 from collections.abc import Sequence
 from functools import cached_property
 
@@ -40,6 +41,11 @@ def client_name(library: str) -> str:
 def whole_seconds(seconds: float) -> str:
     """Return a duration in words, rounded down so that "for 12 s" is true."""
     return duration(math.floor(seconds)).replace(".0 ", " ")
+
+
+def _listed_consumers(reading: QueueReading) -> set[tuple[str, str]]:
+    """Return each consumer's channel and tag, except for a new consumer whose channel the API doesn't name yet."""
+    return {(consumer.channel, consumer.tag) for consumer in reading.subscriptions if consumer.channel}
 
 
 class QueueEvidence:
@@ -157,12 +163,50 @@ class QueueEvidence:
         for earlier, later in itertools.pairwise(self.readings):
             if earlier.subscriptions != later.subscriptions:
                 remaining = {(consumer.channel, consumer.tag) for consumer in later.subscriptions}
+                # A new consumer can be listed for a moment before its channel is.
+                remaining |= {("", consumer.tag) for consumer in later.subscriptions}
                 departed += [
                     (earlier, consumer)
                     for consumer in earlier.subscriptions
                     if (consumer.channel, consumer.tag) not in remaining
                 ]
         return departed
+
+    @cached_property
+    def usual_stay(self) -> float:
+        """The most seconds for which the majority of the consumers that left can have been subscribed."""
+        absent_at: dict[tuple[str, str], float] = {}
+        stays = []
+        for earlier, later in itertools.pairwise(self.readings):
+            before = _listed_consumers(earlier)
+            after = _listed_consumers(later)
+            absent_at |= dict.fromkeys(after - before, earlier.time)
+            stays += [later.time - absent_at.get(key, -math.inf) + MAX_LAG for key in before - after]
+        return statistics.median_high(stays) if stays else math.inf
+
+    @property
+    def leave_together(self) -> bool:
+        """True if most workers that left did so in groups, and each had been holding messages of its own."""
+        sizes = []
+        for earlier, later in itertools.pairwise(self.readings):
+            gone = earlier.workers.keys() - later.workers.keys()
+            sizes.append((len(gone), sum(earlier.held_by(name) > 0 for name in gone)))
+        return 2 * sum(busy for _, busy in sizes if busy > 1) > sum(gone for gone, _ in sizes)
+
+    def is_busy_elsewhere(self, name: str, seconds: float) -> bool:
+        """Return True if the worker has spent the last ``seconds`` on a backlog that it holds from other queues."""
+        period = [reading for reading in self.since(max(seconds, WINDOW)) if name in reading.workers]
+        counts = [
+            (reading.time, overall.acknowledged)
+            for reading in period
+            if (overall := reading.workers[name].overall) and not reading.workers[name].load.late
+        ]
+        if not counts:
+            return False
+        latest = counts[-1][1]
+        is_working = any(count < latest for time, count in counts if self.now.time - time <= WINDOW)
+        # Any more acknowledgements would be for newer messages, which have overtaken those of this queue.
+        return is_working and latest - counts[0][1] <= max(reading.held_elsewhere(name) for reading in period)
 
     @cached_property
     def vanished(self) -> int:
@@ -247,6 +291,10 @@ class QueueEvidence:
     def windows_are_full(self) -> bool:
         """True if every active worker is holding as many messages as its prefetch count allows."""
         active = self.active
+        # The messages of a worker's other queues don't count toward its limit for this one.
+        is_shared = any(worker.shared for worker in active)
+        if is_shared and self.counts[-1].unacknowledged < sum(worker.load.prefetch for worker in active):
+            return False
         return bool(active) and all(0 < each.load.prefetch <= each.load.unacknowledged for each in active)
 
     @cached_property
@@ -299,9 +347,16 @@ class QueueEvidence:
 
     @property
     def consumer_timeout(self) -> float | None:
-        """The seconds after which RabbitMQ takes a delivery back, or None if it doesn't or the API doesn't say."""
+        """The seconds after which RabbitMQ takes a delivery back, or None if it doesn't or the API doesn't say.
+
+        Since RabbitMQ 4.3, each consumer can have its own timeout, and this is the shortest.
+        """
         if self.queue and self.queue.type == "classic" and self.now.broker.version >= (4, 3):
             return None
-        reported = (consumer.timeout for reading in self.readings for consumer in reading.subscriptions)
-        milliseconds = self.limit("consumer-timeout") or next(filter(None, reported), None)
+        subscriptions = next(filter(None, (reading.subscriptions for reading in reversed(self.readings))), ())
+        reported = min((consumer.timeout for consumer in subscriptions if consumer.timeout), default=None)
+        if self.now.broker.version >= (4, 3):
+            milliseconds = reported or self.limit("consumer-timeout")
+        else:
+            milliseconds = self.limit("consumer-timeout") or reported
         return milliseconds / 1000 if milliseconds else None

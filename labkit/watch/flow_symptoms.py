@@ -211,7 +211,7 @@ def standstill(evidence: QueueEvidence) -> QueueFinding | None:
         "not-acknowledging",
         f"No message has been acknowledged for {whole_seconds(seconds)}, and {backlog_change(busy)}",
         " ".join(sentences),
-        causes.standstill(evidence, holders, keeps_receiving=keeps_receiving),
+        causes.standstill(evidence, holders, seconds, keeps_receiving=keeps_receiving),
         holders,
         is_serious or longest is not None,
         seconds,

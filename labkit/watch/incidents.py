@@ -51,6 +51,14 @@ def _join_symptoms(found: Findings, evidence: QueueEvidence) -> None:
     uneven = found.get(UNEVEN)
     if evidence.vanished and RETURNS in found and not found[RETURNS].warning:
         _join(found, "no-workers" if "no-workers" in found else BACKLOG, RETURNS)
+    # Workers that keep leaving and coming back are absent in between.
+    if (
+        RETURNS in found
+        and found[RETURNS].warning
+        and "no-workers" in found
+        and not found["no-workers"].warning
+    ):
+        _join(found, RETURNS, "no-workers")
     if uneven and (not silence or set(silence.workers) & set(uneven.workers)):
         if silence and not _is_long_task(silence, evidence):
             _join(found, SILENCE, UNEVEN)

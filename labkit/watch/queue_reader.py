@@ -16,13 +16,13 @@ from urllib.parse import quote
 
 from labkit.base.log import ignoring
 from labkit.errors import AccessRefusedError, ManagementError
-from labkit.loads.uneven import family
 from labkit.management import Consumer, Management, NotFoundError, Queue
 from labkit.management.api_objects import Row, integer_at, string_at
+from labkit.watch import across_queues
 from labkit.watch.access import check_access, listing_path, missing_queue, missing_vhost, rows
 from labkit.watch.channel_reader import COUNTERS, MAX_FILTER_LENGTH, ChannelReader
 from labkit.watch.dead_letters import DeadLetterRoutes
-from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueId, QueueReport, Sibling
+from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueId, QueueReport
 
 CONSUMER_FIELDS = (
     "consumer_tag", "channel_details.name", "ack_required", "prefetch_count", "active", "arguments", "consumer_timeout",
@@ -91,7 +91,8 @@ class QueueReader:
         has_alarm = any(state.alarms for state in states.values())
         channels = self._channels.read(consumers, all_consumers, has_alarm=has_alarm)
         holders = self._holders(queues, channels)
-        siblings = _siblings(queues, channels)
+        siblings = across_queues.siblings(queues, channels)
+        overall = across_queues.overall_loads(queues, channels)
         return {
             key: QueueReport(
                 queue,
@@ -102,6 +103,7 @@ class QueueReader:
                 self._dead_letter_targets(key.vhost, queue),
                 lapsed=len(self._channels.lapsed[key]),
                 siblings=siblings.get(key, ()),
+                overall=overall,
             )
             for key, queue in queues.items()
         }
@@ -151,7 +153,7 @@ class QueueReader:
         if not isinstance(row, dict):
             raise self._api.not_rabbitmq()
         consumers = [
-            replace(Consumer.read(each), queue=key.name) for each in row.get("consumer_details") or ()
+            replace(self._consumer(each), queue=key.name) for each in row.get("consumer_details") or ()
         ]
         return {key: Queue.read(row)}, {key: consumers}
 
@@ -171,8 +173,16 @@ class QueueReader:
         consumers = defaultdict(list)
         path = listing_path("consumers", None if self.hidden else self.vhost)
         for row in rows(self._api, path, columns=",".join(("queue", *CONSUMER_FIELDS))):
-            consumers[_queue_id(row.get("queue", {}))].append(Consumer.read(row))
+            consumers[_queue_id(row.get("queue", {}))].append(self._consumer(row))
         return dict(consumers)
+
+    def _consumer(self, row: Row) -> Consumer:
+        consumer = Consumer.read(row)
+        # Since 4.3, this argument overrides the queue's timeout, but the API still reports the queue's.
+        own_timeout = integer_at(row, "arguments", "x-consumer-timeout")
+        if own_timeout and self.access.version >= (4, 3):
+            return replace(consumer, timeout=own_timeout)
+        return consumer
 
     def _add_unlisted(self, queues: Mapping[QueueId, Queue | None], consumers: Subscriptions) -> None:
         """Add the consumers that the listing hides from this user, since their deliveries may not be counted."""
@@ -226,23 +236,6 @@ class QueueReader:
         if self._routes is None or time.monotonic() - self._routes[0] > MAX_ROUTES_AGE:
             self._routes = (time.monotonic(), DeadLetterRoutes(self._api, self.vhost))
         return self._routes[1].targets(vhost, queue)
-
-
-def _siblings(
-    queues: Mapping[QueueId, Queue | None], channels: Mapping[QueueId, Sequence[ConsumingChannel]]
-) -> dict[QueueId, list[Sibling]]:
-    """Return the family of each work queue that has a worker."""
-    busy = {each.client.name for own in channels.values() for each in own if not each.is_idle}
-    families: defaultdict[tuple[str, str], list[Sibling]] = defaultdict(list)
-    siblings = {}
-    for key, queue in queues.items():
-        if queue and channels[key] and not queue.private and queue.type != "stream":
-            is_idle = not queue.ready and any(
-                each.is_active and each.client.name not in busy for each in channels[key]
-            )
-            siblings[key] = families[key.vhost, family(key.name)]
-            siblings[key].append(Sibling(key.name, queue.published, is_idle))
-    return siblings
 
 
 def _queue_id(row: Row) -> QueueId:

@@ -14,7 +14,15 @@ from labkit.base.words import natural, plain
 from labkit.loads.load import Balance, Load, RunningTotal
 from labkit.loads.ownership import UNLISTED
 from labkit.management import Consumer, Queue
-from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueReport, Sibling, joint_prefetch
+from labkit.watch.reports import (
+    BrokerState,
+    ConsumingChannel,
+    Holder,
+    OverallLoad,
+    QueueReport,
+    Sibling,
+    joint_prefetch,
+)
 
 # By default, a channel reports every 5 s, and the management plugin collects the reports every 5 s.
 MAX_LAG = 10.0  # seconds
@@ -51,6 +59,7 @@ class WorkerReading:
         uncommitted: How many of its acknowledgements are waiting in an open transaction.
         subscribed: False if it has canceled its subscription, but its channel is still open.
         late_limit: The prefetch count that it set after it had subscribed without one, or 0.
+        overall: Its load across all its queues, or None if it has only this one.
     """
 
     load: Load
@@ -67,6 +76,7 @@ class WorkerReading:
     uncommitted: int = 0
     subscribed: bool = True
     late_limit: int = 0
+    overall: OverallLoad | None = None
 
 
 @dataclass(frozen=True)
@@ -112,6 +122,28 @@ class QueueReading:
         return (*names, *[UNLISTED] * min(self.unlisted, 2))
 
     @property
+    def overall_loads(self) -> dict[str, int]:
+        """The whole load of each worker that also has other queues."""
+        workers = self.workers.items()
+        return {
+            name: worker.overall.held + worker.overall.ready for name, worker in workers if worker.overall
+        }
+
+    @property
+    def spare_workers(self) -> set[str]:
+        """The standby workers without any load, if the single active consumer has other queues to give up."""
+        receivers = self.receivers
+        active = (self.workers[name].overall for name in receivers if name != UNLISTED)
+        if not any(overall and len(overall.queues) > 1 for overall in active):
+            return set()
+        loads = self.overall_loads
+        return {
+            name
+            for name, worker in self.workers.items()
+            if worker.subscribed and name not in receivers and not loads.get(name, worker.load.unacknowledged)
+        }
+
+    @property
     def has_all_workers(self) -> bool:
         """True if the API has numbers for every consumer."""
         return not self.unlisted and not any(worker.load.late for worker in self.workers.values())
@@ -130,6 +162,16 @@ class QueueReading:
         # Whatever the other workers can't account for must be with this one.
         others = sum(other.load.unacknowledged for other in self.workers.values() if other is not worker)
         return max(0, min(held, self.queue.unacknowledged - others))
+
+    def held_elsewhere(self, name: str) -> int:
+        """Return how many messages of other queues the worker is holding at least."""
+        worker = self.workers[name]
+        if worker.overall is None:
+            return 0
+        here = worker.load.unacknowledged
+        if worker.shared and self.queue is not None:
+            here = min(here, self.queue.unacknowledged)
+        return max(0, worker.overall.held - here)
 
 
 @dataclass
@@ -189,7 +231,9 @@ class ReadingHistory:
         workers = {}
         for name in sorted(by_worker, key=natural):
             worker = _worker(self._totals[name].load, by_worker[name], top_priority)
-            workers[name] = replace(worker, silence=self._silence(time, worker.load, earlier))
+            silence = self._silence(time, worker.load, earlier)
+            overall = report.overall.get(by_worker[name][0].client.name)
+            workers[name] = replace(worker, silence=silence, overall=overall)
         unlisted = len(report.consumers) - sum(len(channel.consumers) for channel in report.channels)
         reading = QueueReading(
             time,

@@ -31,6 +31,22 @@ class Sibling(NamedTuple):
     has_idle_worker: bool
 
 
+class OverallLoad(NamedTuple):
+    """A worker's load across all the watched queues, and any others that share its channels.
+
+    Attributes:
+        queues: The watched queues that deliver to it.
+        held: Its unacknowledged messages.
+        ready: The ready messages of the queues that deliver to it alone.
+        acknowledged: Its acknowledgements since its channels opened.
+    """
+
+    queues: tuple[str, ...] = ()
+    held: int = 0
+    ready: int = 0
+    acknowledged: int = 0
+
+
 @dataclass(frozen=True)
 class ConsumingChannel:
     """A channel that consumes from a queue, or has done so and is still open.
@@ -64,9 +80,11 @@ class ConsumingChannel:
         return self.counts.reported and any(each.active and each.acknowledges for each in self.consumers)
 
     @property
-    def is_idle(self) -> bool:
-        """True if it holds no message, by either of the API's numbers."""
-        return not self.counts.unacknowledged or 0 < self.counts.delivered == self.counts.acknowledged
+    def held(self) -> int:
+        """The messages that it's holding. The counters are fresher than the gauge, so they can lower that number."""
+        counts = self.counts
+        outstanding = max(0, counts.delivered - counts.acknowledged - counts.automatic)
+        return min(counts.unacknowledged, outstanding) if counts.delivered else counts.unacknowledged
 
     @property
     def chosen_name(self) -> str:
@@ -114,6 +132,7 @@ class QueueReport:
         dead_letter_targets: Where its dead-letter exchange can route a message to, or None if that's unknown.
         lapsed: How many workers have lost their channel during the watch, but are still connected.
         siblings: The watched queues of its family, including itself.
+        overall: The overall load of each worker that has more than one queue, by the name of its connection.
     """
 
     queue: Queue | None
@@ -124,6 +143,7 @@ class QueueReport:
     dead_letter_targets: tuple[str, ...] | None = None
     lapsed: int = 0
     siblings: Sequence[Sibling] = ()
+    overall: Mapping[str, OverallLoad] = field(default_factory=dict)
 
 
 def joint_prefetch(subscribers: Iterable[Consumer | Channel]) -> int:

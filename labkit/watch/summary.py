@@ -13,7 +13,7 @@ from labkit.watch.balance import MessageBalance
 from labkit.watch.diagnosis import NOT_COUNTED, Health
 from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import SHARED_PROBLEMS, QueueFinding, importance
-from labkit.watch.queue_watch import DELETED, QueueWatch
+from labkit.watch.queue_watch import DELETED, QueueWatch, clients_of
 from labkit.watch.readings import WorkerReading, one_line
 from labkit.watch.sampler import QueueSampler
 from labkit.watch.uneven_symptoms import in_words
@@ -184,10 +184,12 @@ def queue_blocks(
         report.insert(0, verdict_text(watch))
     is_stream = bool(now and now.queue and now.queue.type == "stream")
     is_reported = any(each.problem == "hoarding" and each.last_seen is None for each in findings)
-    if not is_stream and not is_reported and (uneven := watch.uneven_load):
-        report.append(f"{in_words(uneven, watch.readings)}.")
+    uneven = None if is_stream or is_reported else watch.uneven_load
+    if uneven and (measured := in_words(uneven, watch.readings)):
+        report.append(f"{measured}.")
+    is_shared = any(is_shared for _, is_shared in clients_of(watch).values())
     if watch.balance and not is_stream:
-        report += _balance_blocks(watch.balance)
+        report += _balance_blocks(watch.balance, is_shared=is_shared)
     loads = list(watch.workers.values())
     if len(loads) > max_rows:
         loads.sort(key=lambda load: (load.stale, -load.unacknowledged, -load.delivered))
@@ -239,7 +241,8 @@ def notes(sampler: QueueSampler) -> list[str]:
     return sentences
 
 
-def _balance_blocks(balance: MessageBalance) -> list[Block]:
+def _balance_blocks(balance: MessageBalance, *, is_shared: bool) -> list[Block]:
+    """Return the balance, compared with the workers' counts unless those are shared with other queues."""
     left = balance.left_otherwise
     rows = [
         ["Ready or held at the start", f"{balance.start:,}", ""],
@@ -257,13 +260,13 @@ def _balance_blocks(balance: MessageBalance) -> list[Block]:
     rows.append(["= ready or held at the end", f"{balance.ready + balance.held:,}", ""])
     text = f"Returned and redelivered: {balance.redelivered:,}."
     own = (balance.workers_acknowledged, balance.workers_held)
-    if own != (balance.acknowledged, balance.held):
+    if not is_shared and own != (balance.acknowledged, balance.held):
         text += (
             f" The listed workers report {plural(own[0], 'acknowledgement')} and {own[1]:,} held, while the queue"
             f" reports {balance.acknowledged:,} and {balance.held:,}. The two are sampled at different times, and"
             " clients that poll or stay only briefly aren't listed."
         )
-    elif any(own):
+    elif not is_shared and any(own):
         text += " The listed workers' counts add up to the queue's."
     return [Table((f"Balance over {whole_seconds(balance.seconds)}", "Messages", "Lag"), rows), text]
 

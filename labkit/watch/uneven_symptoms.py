@@ -10,9 +10,10 @@ from dataclasses import replace
 from labkit.base.words import some
 from labkit.loads.load import Load
 from labkit.loads.loads import Loads
+from labkit.loads.ownership import UNLISTED
 from labkit.loads.samples import Depth, QueueSample, Sample
 from labkit.loads.series import LoadSeries
-from labkit.loads.uneven import UnevenLoad, is_numbered, uneven_load
+from labkit.loads.uneven import Surroundings, UnevenLoad, is_numbered, uneven_load
 from labkit.watch import causes
 from labkit.watch.evidence import MIN_BATCH_SIZE, QueueEvidence
 from labkit.watch.findings import Cause, QueueFinding
@@ -60,16 +61,22 @@ def measure(readings: Sequence[QueueReading], statistics_age: float) -> UnevenLo
     if manual + any(len(reading.siblings) > 1 for reading in readings) < 2:
         return None
     series = LoadSeries(Loads({}, list(map(_sample, readings)), statistics_age=statistics_age))
-    load = uneven_load(series, list(map(_idle_elsewhere, readings)))
+    load = uneven_load(series, list(map(_surroundings, readings)))
     return load if load.total else None
 
 
 def in_words(load: UnevenLoad, readings: Sequence[QueueReading]) -> str:
-    """Return the measure as a title, with the period that it covers if that isn't the whole watch."""
+    """Return the measure as a title, with its period if that isn't the whole watch; "" if it would mislead."""
+    workers = [worker for reading in readings for worker in reading.workers.values()]
+    has_other_queues = any(worker.overall for worker in workers)
     if not load.samples:
+        # The chart may well show uneven loads that the measure doesn't blame on this queue.
+        if has_other_queues or any(worker.standby for worker in workers):
+            return ""
         return f"No uneven load was measured at this queue's workers in the last {span_text(readings)}"
     opening = f"In the last {span_text(readings)}, for" if readings[0].time > MAX_LAG else "For"
-    return f"{opening} {load.clause('messages')}"
+    noun = "of this queue's messages" if has_other_queues else "messages"
+    return f"{opening} {load.clause(noun)}"
 
 
 def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | None:
@@ -90,10 +97,15 @@ def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | Non
     explain = _among_queues if load.spans_queues else _among_workers
     facts, possible, is_certain = explain(names, load, evidence)
     peaks = some([f"{load.peaks[name]:,} at {name}" for name in names], MAX_NAMED)
+    subject = (
+        "this queue's part of the load"
+        if any(evidence.workers[name].overall for name in names)
+        else "the load"
+    )
     return QueueFinding(
         "hoarding",
         in_words(load, evidence.readings),
-        f"In that time, the load reached {peaks}.{facts}",
+        f"In that time, {subject} reached {peaks}.{facts}",
         possible,
         names,
         is_certain,
@@ -172,6 +184,8 @@ def _among_workers(names: Sequence[str], load: UnevenLoad, evidence: QueueEviden
 def _matters(load: UnevenLoad, evidence: QueueEvidence) -> bool:
     """Return True if the load was uneven for long enough, among workers that may be able to share it."""
     if load.spans_queues:
+        if not any(UNLISTED in sample.idle for sample in load.samples):
+            return False  # standing by is by design, and only matters once there is a backlog to explain
         # Queues that differ by a word often have different jobs, and one of them is bound to be idle at times.
         is_shard = evidence.queue is not None and is_numbered(evidence.queue.name)
         is_queued = any(reading.ready for reading in evidence.readings) or climbs(evidence.backlogs)
@@ -227,15 +241,17 @@ def _sample(reading: QueueReading) -> Sample:
     loads = []
     for name, worker in reading.workers.items():
         if worker.shared and worker.load.unacknowledged:
-            # Its other queues' messages aren't a backlog of this queue, but they do keep it busy.
-            held = reading.held_by(name)
-            loads.append(replace(worker.load, unacknowledged=held, late=held < 2, balance=None))
+            # Its other queues' messages aren't a backlog of this queue. The surroundings show that they keep it busy.
+            loads.append(replace(worker.load, unacknowledged=reading.held_by(name), balance=None))
         elif not worker.automatic:
             loads.append(replace(worker.load, balance=None) if worker.shared else worker.load)
     queue = QueueSample("", Depth(reading.ready or 0, 0), reading.receivers)
     return Sample(reading.time, tuple(loads), 0, 0, queues=(queue,))
 
 
-def _idle_elsewhere(reading: QueueReading) -> bool:
-    others = (each for each in reading.siblings if reading.queue and each.name != reading.queue.name)
-    return any(each.has_idle_worker for each in others)
+def _surroundings(reading: QueueReading) -> Surroundings:
+    idle = reading.spare_workers
+    others = (sibling for sibling in reading.siblings if reading.queue and sibling.name != reading.queue.name)
+    if any(sibling.has_idle_worker for sibling in others):
+        idle.add(UNLISTED)
+    return Surroundings(idle, reading.overall_loads)

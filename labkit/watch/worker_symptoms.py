@@ -102,7 +102,7 @@ def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
     sentences = [
         f"It's holding {'at least ' if worker.shared else ''}{plural(now.held_by(worst), 'message')}."
     ]
-    if not worker.has_acknowledged:
+    if not worker.has_acknowledged and not (worker.overall and worker.overall.acknowledged):
         sentences.append("It hasn't acknowledged anything since its channel opened.")
     if others := names[1:]:
         sentences.append(
@@ -119,7 +119,7 @@ def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
         "not-acknowledging",
         f"{worst} has held messages for {whole_seconds(silent[worst])} without acknowledging any",
         " ".join(sentences),
-        causes.standstill(evidence, names, keeps_receiving=keeps_receiving),
+        causes.standstill(evidence, names, silent[worst], keeps_receiving=keeps_receiving),
         tuple(names),
         longest is not None or (is_piling_up and not causes.holds_delayed(evidence)),
         silent[worst],

@@ -170,7 +170,7 @@ def test_too_few_workers_are_found_with_an_estimate_of_how_many_it_takes(seed):
     workers = [Worker(name, prefetch) for name in "abcd"]
     system = SimulatedSystem(workers, poisson(random, 3 * capacity(workers, 0.9), lambda: 0.9), random)
     assert system.run(80) == {"too-few-workers"}
-    needed = int(system.watch.findings[0].fix.partition("roughly ")[2].split()[0])
+    needed = int(system.watch.findings[0].fix.partition("at least ")[2].split()[0])
     assert 9 <= needed <= 14
 
 

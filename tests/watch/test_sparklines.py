@@ -1,4 +1,4 @@
-"""The sparklines in the terminal's worker table show the load chart's numbers, on one scale."""
+"""The sparklines in the terminal's worker table show the load chart's numbers, on a scale for each table."""
 
 import io
 import math
@@ -17,7 +17,7 @@ from labkit.loads.curve import Step
 from labkit.loads.series import LoadSeries
 from labkit.management.api_objects import DEFAULT_AGE
 from labkit.watch import rendering, screen, summary
-from labkit.watch.chart import joint_loads
+from labkit.watch.joint_loads import joint_loads
 from labkit.watch.queue_watch import QueueWatch
 from labkit.watch.sparklines import ASCII_BARS, BARS, MAX_LENGTH, ZERO, sparkline, with_sparklines
 
@@ -104,14 +104,14 @@ def test_neither_auto_ack_nor_brief_tasks_look_idle():
     assert [set(tables(watch)[0].rows[0][-1]) for watch in (sampler.watch, fast)] == [{"a"}, {"~"}]
 
 
-def test_shards_share_a_scale_and_include_their_own_queues_as_in_the_chart():
+def test_a_large_queue_flattens_no_other_and_own_queues_count_as_in_the_chart():
     shards = [
         watched([report(holding(f"w{ready}", 1, port=ready), ready=ready)] * 4, f"shard-{ready}")
-        for ready in (1, 6)
+        for ready in (1, 600)
     ]
-    assert LoadSeries(joint_loads(shards)).load_of("w6").peak == 7
+    assert LoadSeries(joint_loads(shards)).load_of("w600").peak == 601
     drawn = [(table.heads[-1], set(table.rows[0][-1])) for table in tables(*shards)]
-    assert drawn == [("Load 0-7", {"▂"}), ("Load 0-7", {"▇"})]
+    assert drawn == [("Load 0-2", {"▇"}), ("Load 0-601", {"▇"})]
     assert tables(shards[1])[0].heads[-1] == "Load 0-1"
 
 
