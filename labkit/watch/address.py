@@ -98,7 +98,8 @@ def _base_url(parts: SplitResult) -> str:
 def _of_lab_broker() -> Management:
     with ignoring(BrokerNotInstalledError):
         broker = brokers.find(fetch=False)
-        if not broker.can_restart and urlsplit(broker.amqp_url).port not in (None, *AMQP_PORTS):
+        amqp = urlsplit(broker.amqp_url)
+        if not broker.can_restart and amqp.scheme == "amqp" and amqp.port not in (None, *AMQP_PORTS):
             # The usual management port on that host may belong to another broker.
             raise UsageError(
                 "LABKIT_AMQP_URL has an unusual port, so the address of its management API is unknown.",

@@ -21,6 +21,7 @@ from labkit.watch.metrics_findings import QueueFindings
 
 COUNTERS = ("delivered", "acknowledged", "redelivered", "dead_lettered", "unroutable")
 DEFAULT_SECONDS = named("RedeliveryLoop").over
+LONG_TASK_RULES = ("NothingAcknowledged", "OldestTooOld")  # one long task could raise these
 POLL_SECONDS = 1.0
 MAX_EXTRA_SECONDS = max(rule.for_ for rule in RULES) + 2 * POLL_SECONDS  # to confirm a pending alert
 
@@ -51,8 +52,8 @@ def report(broker: Broker, *, has_url: bool, queue: str | None, seconds: float |
 def track_alerts(take: Callable[[], Snapshot], seconds: float) -> AlertTracker:
     """Check the rules for ``seconds``, and then while a pending alert can be raised within ``MAX_EXTRA_SECONDS``."""
     # Users with long tasks ask for a watch that outlasts a task.
-    stuck = named("NothingAcknowledged", rules_for(longest_task=max(LONGEST_TASK, seconds)))
-    rules = [stuck if rule.name == stuck.name else rule for rule in RULES]
+    patient = rules_for(longest_task=max(LONGEST_TASK, seconds))
+    rules = [named(rule.name, patient) if rule.name in LONG_TASK_RULES else rule for rule in RULES]
     tracker = AlertTracker()
     tracker.update(take(), rules)
     end = tracker.snapshots[0].time + seconds
@@ -117,9 +118,10 @@ def _alert_lines(alerts: Sequence[Alert]) -> list[str]:
     """Return a line for each rule that has one of these alerts, with its queues."""
     lines = []
     for rule in RULES:
-        queues = {alert.queue or "broker-wide" for alert in alerts if alert.name == rule.name}
-        if queues:
-            lines.append(f"  - {rule.name} ({listed(sorted(queues))}): {rule.sentence}")
+        raised = [alert for alert in alerts if alert.name == rule.name]
+        if raised:
+            queues = {alert.queue or "broker-wide" for alert in raised}
+            lines.append(f"  - {rule.name} ({listed(sorted(queues))}): {raised[0].rule.sentence}")
     return lines
 
 

@@ -51,6 +51,14 @@ def tracked_by_metrics(monkeypatch, history, seconds=metrics.DEFAULT_SECONDS):
     return {alert.name for alert in tracker.alerts if alert.raised is not None}, tracker
 
 
+@pytest.mark.parametrize(("age", "expected"), [(0, set()), (400, {"OldestTooOld"})])
+def test_metrics_allows_a_message_to_be_as_old_as_the_watch(age, expected, monkeypatch):
+    def one_long_task(second):
+        return Queue(0, 1, 1, oldest=age + second) if second < 50 else Queue(0, 1, 0, 1)
+
+    assert tracked_by_metrics(monkeypatch, one_long_task, seconds=60)[0] == expected
+
+
 # These problems don't show, or not fully, during the first five seconds.
 LATE = {"stops acknowledging", "loses a consumer", "one batch", "grows slowly", "grows in bursts"}
 
