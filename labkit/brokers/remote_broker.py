@@ -11,19 +11,13 @@ from urllib.parse import SplitResult, quote, unquote, urlsplit, urlunsplit
 
 from labkit.base.ca_file import authority, trusting
 from labkit.base.log import ignoring
+from labkit.brokers import usual_ports
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback, Status, endpoint
 from labkit.errors import AccessRefusedError, BrokerDownError, LabError, ManagementError, UsageError
 from labkit.management import Management, Prometheus, Raft
-from labkit.management.api_client import NotFoundError, NotSentError
+from labkit.management.api_client import NotFoundError
 from labkit.management.api_objects import string_at
 
-AMQP_PORTS, MANAGEMENT_PORT, PROMETHEUS_PORT = (5672, 5671), 15672, 15692
-HTTPS_PORTS = (
-    15671,
-    MANAGEMENT_PORT,
-    443,
-)  # RabbitMQ's usual one, HTTPS in place of HTTP, and hosted brokers'
-MAX_PORT = 65535
 LOCATE_TIMEOUT = 2.0  # seconds for an answer of each possible management address
 READY_TIMEOUT = 10.0  # seconds until a remote broker must accept messages
 
@@ -61,12 +55,12 @@ class RemoteBroker(Broker):
         parts = _parse(amqp_url, "LABKIT_AMQP_URL", ("amqp", "amqps"), "amqp://user:password@host:5672/%2F")
         host = f"[{parts.hostname}]" if ":" in (parts.hostname or "") else parts.hostname
         if management_url is None:
-            management_url = f"http://{host}:{MANAGEMENT_PORT}"
+            management_url = f"http://{host}:{usual_ports.MANAGEMENT_PORT}"
             # All nodes get the first node's login.
             if self._uses_tls or parts.scheme == "amqps":
-                management_url = f"https://{host}:{HTTPS_PORTS[0]}"
+                management_url = f"https://{host}:{usual_ports.HTTPS_PORTS[0]}"
         if prometheus_url is None:
-            prometheus_url = f"http://{host}:{PROMETHEUS_PORT}"
+            prometheus_url = f"http://{host}:{usual_ports.PROMETHEUS_PORT}"
         if prometheus_url:
             _parse(prometheus_url, "LABKIT_PROMETHEUS_URL", ("http", "https"), "http://host:15692")
         if management_url:
@@ -179,8 +173,8 @@ class RemoteBroker(Broker):
         for node in errors:
             # It may only be down, so assume that it's set up like the other nodes.
             address = self._addresses[node]
-            page = _possible_pages(address)[0]
-            self._use_page(node, _with_port(page, ports.get(urlsplit(address.amqp).port)))
+            page = usual_ports.possible_pages(address)[0]
+            self._use_page(node, usual_ports.with_port(page, ports.get(urlsplit(address.amqp).port)))
         self._located = True
 
     def _search_once(self) -> None:
@@ -192,8 +186,8 @@ class RemoteBroker(Broker):
     def _find_page(self, node: str) -> str:
         """Return the URL of the management API that belongs to this node's cluster, or raise ManagementError."""
         address = self._addresses[node]
-        pages = _possible_pages(address)
-        is_usual = _shift(address) == 0
+        pages = usual_ports.possible_pages(address)
+        is_usual = usual_ports.port_shift(address) == 0
         if is_usual and len(pages) == 1:
             return pages[0]
         greeting = self.greeting(node)
@@ -215,7 +209,7 @@ class RemoteBroker(Broker):
             # Only RabbitMQ gives a reason. The first request then explains what's wrong with the login.
             if is_usual and isinstance(problem, AccessRefusedError) and problem.reply_text:
                 return page
-        raise _not_found(node, problems)
+        raise usual_ports.not_found(node, problems)
 
     def _check_page(self, page: str, cluster_name: str) -> None:
         """Raise an error unless ``page`` is the API of this cluster, or of any cluster if the name is unknown."""
@@ -234,9 +228,15 @@ class RemoteBroker(Broker):
         """Record the node's API. If its port is shifted like the AMQP port, then so is that of the metrics."""
         address = self._addresses[node]
         metrics = address.prometheus
-        shift = _shift(address)
-        if metrics and not self._metrics_located and urlsplit(page).port == MANAGEMENT_PORT + shift:
-            metrics = _with_port(metrics, min(PROMETHEUS_PORT + shift, MAX_PORT))
+        shift = usual_ports.port_shift(address)
+        if (
+            metrics
+            and not self._metrics_located
+            and urlsplit(page).port == usual_ports.MANAGEMENT_PORT + shift
+        ):
+            metrics = usual_ports.with_port(
+                metrics, min(usual_ports.PROMETHEUS_PORT + shift, usual_ports.MAX_PORT)
+            )
         self._addresses[node] = replace(address, management=page, prometheus=metrics)
 
     def _locate_metrics(self) -> None:
@@ -245,7 +245,9 @@ class RemoteBroker(Broker):
             return
         self._search_once()
         self._metrics_located = True
-        encrypted = {node: _encrypted_metrics(address) for node, address in self._addresses.items()}
+        encrypted = {
+            node: usual_ports.encrypted_metrics(address) for node, address in self._addresses.items()
+        }
         with (
             ignoring(ManagementError),
             contextlib.closing(Prometheus([*encrypted.values()], LOCATE_TIMEOUT)) as metrics,
@@ -254,47 +256,6 @@ class RemoteBroker(Broker):
             metrics.detailed()
             for node, url in encrypted.items():
                 self._addresses[node] = replace(self._addresses[node], prometheus=url)
-
-
-def _shift(address: Address) -> int:
-    """Return how far the AMQP port is from the usual one. A machine's second broker often shifts all ports alike."""
-    port = urlsplit(address.amqp).port
-    return 0 if port is None or port in AMQP_PORTS else port - AMQP_PORTS[0]
-
-
-def _possible_pages(address: Address) -> list[str]:
-    """Return the URLs at which a node's API may be, the most likely first. They differ only in their ports."""
-    page = address.management or ""
-    ports = list(HTTPS_PORTS) if page.startswith("https:") else [MANAGEMENT_PORT]
-    shift = _shift(address)
-    if shift and MANAGEMENT_PORT + shift <= MAX_PORT:
-        ports.insert(0, MANAGEMENT_PORT + shift)
-    return [_with_port(page, port) for port in dict.fromkeys(ports)]
-
-
-def _encrypted_metrics(address: Address) -> str:
-    """Return the HTTPS counterpart of a node's metrics URL. RabbitMQ's TLS ports are one below the plain ones."""
-    parts = urlsplit(address.prometheus or "")
-    return _with_port(parts._replace(scheme="https").geturl(), (parts.port or PROMETHEUS_PORT) - 1)
-
-
-def _not_found(node: str, problems: dict[str, LabError]) -> ManagementError:
-    """Return the error that lists the addresses that were tried, and what was wrong with any that responded."""
-    responses = [problem for problem in problems.values() if not isinstance(problem, NotSentError)]
-    what = [f"The management API of the broker at {node} was not found at {' or '.join(problems)}."]
-    what += [problem.what for problem in responses]
-    do = ["Set LABKIT_MANAGEMENT_URL to the API's URL."]
-    do += [problem.do for problem in responses if problem.do]
-    if not responses:
-        do.append(
-            "If the management plugin is disabled, enable it: rabbitmq-plugins enable rabbitmq_management"
-        )
-    return ManagementError(" ".join(what), do=" ".join(dict.fromkeys(do)), url=next(iter(problems)))
-
-
-def _with_port(url: str, port: int | None) -> str:
-    """Return a URL that ends in a port, with this port instead. None leaves it unchanged."""
-    return url if port is None else f"{url.rpartition(':')[0]}:{port}"
 
 
 def _with_vhost(url: str, name: str) -> str:

@@ -12,7 +12,7 @@ from urllib.parse import SplitResult, parse_qs, unquote, urlsplit, urlunsplit
 
 from labkit import brokers, management
 from labkit.base.log import ignoring
-from labkit.brokers.remote_broker import AMQP_PORTS
+from labkit.brokers.usual_ports import AMQP_PORTS
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, UsageError
 from labkit.management import Management
 

@@ -16,7 +16,7 @@ import trustme
 from support.servers import Server, free_port, saying
 
 from labkit import management
-from labkit.brokers import node_config, remote_broker
+from labkit.brokers import node_config, usual_ports
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.commands import broker_variables, doctor_command
@@ -66,12 +66,12 @@ def remote(tls_node, monkeypatch):
     monkeypatch.setenv("LABKIT_CA", str(tls_node.broker.certificates.authority))
     for name in ("LABKIT_MANAGEMENT_URL", "LABKIT_PROMETHEUS_URL", "LABKIT_VHOST"):
         monkeypatch.delenv(name, raising=False)
-    for module in ("labkit.brokers.remote_broker", "labkit.watch.address"):
+    for module in ("labkit.brokers.usual_ports", "labkit.watch.address"):
         monkeypatch.setattr(f"{module}.AMQP_PORTS", (5672, tls_node.amqps), raising=False)
-    monkeypatch.setattr(remote_broker, "PROMETHEUS_PORT", tls_node.prometheus + 1)
+    monkeypatch.setattr(usual_ports, "PROMETHEUS_PORT", tls_node.prometheus + 1)
 
     def with_ports(*ports, password=tls_node.broker.password):
-        monkeypatch.setattr(remote_broker, "HTTPS_PORTS", ports)
+        monkeypatch.setattr(usual_ports, "HTTPS_PORTS", ports)
         monkeypatch.setenv("LABKIT_AMQP_URL", f"amqps://guest:{password}@127.0.0.1:{tls_node.amqps}/%2F")
         return RemoteBroker.from_environment()
 
@@ -162,8 +162,8 @@ def test_every_entry_point_finds_the_api(tls_node, remote, closed):
 
 
 def test_metrics_without_tls_still_work(tls_node, remote, closed, monkeypatch):
-    monkeypatch.setattr(remote_broker, "PROMETHEUS_PORT", urlsplit(tls_node.broker.prometheus_url).port)
-    monkeypatch.setattr(remote_broker, "_encrypted_metrics", lambda address: https(closed[0]))
+    monkeypatch.setattr(usual_ports, "PROMETHEUS_PORT", urlsplit(tls_node.broker.prometheus_url).port)
+    monkeypatch.setattr(usual_ports, "encrypted_metrics", lambda address: https(closed[0]))
     assert remote(tls_node.management).prometheus_urls == (tls_node.broker.prometheus_url,)
 
 

@@ -12,7 +12,7 @@ from support.servers import Server, free_port, saying, server
 from support.waiting import FOREVER, until
 
 from labkit import brokers, management
-from labkit.brokers import remote_broker
+from labkit.brokers import usual_ports
 from labkit.brokers.connection import explain, quiet_pika
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import (
@@ -142,8 +142,8 @@ def test_the_repr_of_a_broker_opens_no_socket(monkeypatch):
 def test_the_management_api_of_a_broker_on_an_unusual_port_is_found(broker, monkeypatch, step):
     """The usual ports are changed to this broker's, because other brokers of this machine may have the real ones."""
     amqp, page = (urlsplit(url).port for url in (broker.amqp_url, broker.management_url))
-    monkeypatch.setattr(remote_broker, "AMQP_PORTS", (amqp - step,))
-    monkeypatch.setattr(remote_broker, "MANAGEMENT_PORT", page - step)
+    monkeypatch.setattr(usual_ports, "AMQP_PORTS", (amqp - step,))
+    monkeypatch.setattr(usual_ports, "MANAGEMENT_PORT", page - step)
     monkeypatch.setattr(RemoteBroker, "_check_page", only_at(page, RemoteBroker._check_page))
     found = RemoteBroker(url_of(broker))
     if step:
@@ -155,8 +155,8 @@ def test_the_metrics_of_a_broker_are_not_taken_for_its_management_api(broker, mo
     """They may be at the port where the API is looked for first."""
     amqp, page = (urlsplit(url).port for url in (broker.amqp_url, broker.management_url))
     with Server(saying(404, b'{"error": "Object Not Found", "reason": "Not Found"}')) as metrics:
-        monkeypatch.setattr(remote_broker, "AMQP_PORTS", (amqp - urlsplit(metrics.url).port + page,))
-        monkeypatch.setattr(remote_broker, "MANAGEMENT_PORT", page)
+        monkeypatch.setattr(usual_ports, "AMQP_PORTS", (amqp - urlsplit(metrics.url).port + page,))
+        monkeypatch.setattr(usual_ports, "MANAGEMENT_PORT", page)
         found = RemoteBroker(url_of(broker))
         found.locate_management()
     assert metrics.requests and found.management_url == f"http://127.0.0.1:{page}"
