@@ -50,4 +50,5 @@ def test_every_module_since_release_0_6_is_still_found():
     moved = [file for file in files if file.endswith(".py") and not (ROOT / file).exists()]
     names = [file.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for file in moved]
     assert "labkit.setup.paths" in names
+    names.remove("labkit.setup.plain_wheels")  # a step of the first start, which no release offered to users
     assert [name for name in names if not importlib.util.find_spec(renamed.MODULES.get(name, name))] == []
