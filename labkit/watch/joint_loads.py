@@ -10,7 +10,7 @@ from dataclasses import replace
 from labkit.base.words import natural
 from labkit.loads import Load, Loads, Sample, total
 from labkit.loads.samples import Depth, QueueSample
-from labkit.watch.queue_watch import QueueWatch, clients_of
+from labkit.watch.queue_watch import QueueWatch, channels_of, clients_of
 from labkit.watch.readings import one_line
 
 
@@ -50,7 +50,7 @@ class _Part:
 
     def __init__(self, watch: QueueWatch, names: Mapping[str, str], has_vhosts: bool, seconds: float) -> None:
         self.loads = watch.latest_loads(seconds) if math.isfinite(seconds) else watch.loads
-        self.shared = {name for name, (_, is_shared) in clients_of(watch).items() if is_shared}
+        self.channels = channels_of(watch)
         self._suffix = f" ({one_line(watch.vhost)})" if has_vhosts else ""
         self._names = names
 
@@ -73,14 +73,16 @@ def _joint_sample(time: float, samples: Sequence[tuple[_Part, Sample]]) -> Sampl
 
 def _by_worker(loads: Iterable[tuple[_Part, Load]]) -> tuple[Load, ...]:
     """Add up each worker's loads. A channel that serves several queues appears in each part, but counts once."""
-    channels: dict[str, dict[_Part | None, Load]] = {}
-    for part, load in sorted(loads, key=lambda pair: (not pair[1].stale, pair[1].delivered)):
-        channels.setdefault(part.worker(load.worker), {})[None if load.worker in part.shared else part] = load
+    distinct: dict[str, list[Load]] = {}
+    counted: dict[str, set[str]] = {}
+    # The freshest report of a channel comes first.
+    for part, load in sorted(loads, key=lambda pair: (pair[1].stale, -pair[1].delivered)):
+        channels = part.channels.get(load.worker, frozenset())
+        name = part.worker(load.worker)
+        if counted.setdefault(name, set()).isdisjoint(channels):
+            distinct.setdefault(name, []).append(load)
+            counted[name] |= channels
     return tuple(
-        replace(
-            total(channels[name].values()),
-            worker=name,
-            stale=all(load.stale for load in channels[name].values()),
-        )
-        for name in sorted(channels, key=natural)
+        replace(total(distinct[name]), worker=name, stale=all(load.stale for load in distinct[name]))
+        for name in sorted(distinct, key=natural)
     )

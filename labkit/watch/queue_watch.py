@@ -57,6 +57,7 @@ class QueueWatch:
         self._dropped: dict[str, Load] | None = None  # each worker's counts in the samples that were dropped
         self._shared: set[str] = set()
         self._addresses: dict[str, str] = {}
+        self._channels: dict[str, frozenset[str]] = {}
         self._log = FindingLog()
         self._verdict: QueueVerdict | None = None  # of the latest sample, once it has been asked for
         self._opening: list[QueueReading] = []
@@ -163,6 +164,9 @@ class QueueWatch:
         self._shared &= loads.keys()
         self._addresses = {name: address for name, address in self._addresses.items() if name in loads}
         self._addresses |= {name: worker.address for name, worker in reading.workers.items()}
+        self._channels = {name: channels for name, channels in self._channels.items() if name in loads}
+        for name, worker in reading.workers.items():
+            self._channels[name] = worker.channels.union(self._channels.get(name, ()))
         self._shared.update(name for name, worker in reading.workers.items() if worker.shared)
         depth = None
         if reading.queue is not None and reading.queue.reported:
@@ -226,6 +230,11 @@ class QueueWatch:
 def clients_of(watch: QueueWatch) -> dict[str, tuple[str, bool]]:
     """Return each worker's latest address, and whether its counts include other queues."""
     return {name: (address, name in watch._shared) for name, address in watch._addresses.items()}
+
+
+def channels_of(watch: QueueWatch) -> dict[str, frozenset[str]]:
+    """Return the numbers of all channels on which each worker has consumed from the queue."""
+    return dict(watch._channels)
 
 
 def _has_started_over(earlier: Queue, later: Queue) -> bool:

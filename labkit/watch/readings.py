@@ -60,6 +60,7 @@ class WorkerReading:
         subscribed: False if it has canceled its subscription, but its channel is still open.
         late_limit: The prefetch count that it set after it had subscribed without one, or 0.
         overall: Its load across all its queues, or None if it has only this one.
+        channels: The numbers of the channels that its counts come from, as at the end of their names.
     """
 
     load: Load
@@ -77,6 +78,7 @@ class WorkerReading:
     subscribed: bool = True
     late_limit: int = 0
     overall: OverallLoad | None = None
+    channels: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -358,6 +360,7 @@ def _worker(load: Load, channels: Sequence[ConsumingChannel], top_priority: int)
         published=sum(channel.published for channel in channels),
         uncommitted=sum(channel.uncommitted for channel in channels),
         late_limit=sum(channel.late_limit for channel in channels),
+        channels=frozenset(channel.counts.name.rpartition(" ")[2] for channel in channels),
     )
 
 

@@ -22,13 +22,17 @@ class Queue:
 
 @dataclass
 class Worker:
-    """A worker that takes ``ticks`` for each message, in the order of delivery. It never acknowledges ``forgets``."""
+    """A worker that takes ``ticks`` for each message, in the order of delivery. It never acknowledges ``forgets``.
+
+    It uses ``one_channel`` or a channel for each queue, unless ``channels`` lists the queues of each channel.
+    """
 
     name: str
     queues: list[str]
     ticks: int = 5
     prefetch: int = 0
     one_channel: bool = True
+    channels: list[list[str]] = field(default_factory=list)
     forgets: str = ""
     hangs_at: float = float("inf")
     buffer: deque = field(default_factory=deque)
@@ -100,7 +104,7 @@ def _listings(queues, workers):
         connection = f"10.0.0.1:{port} -> 10.0.0.9:5672"
         listings["connections"].append({"name": connection, "user_provided_name": worker.name})
         groups = [worker.queues] if worker.one_channel else [[name] for name in worker.queues]
-        for number, names in enumerate(groups, 1):
+        for number, names in enumerate(worker.channels or groups, 1):
             channel = f"{connection} ({number})"
             listings["channels"].append(
                 {"name": channel, "consumer_count": len(names)} | _counts([worker], names)

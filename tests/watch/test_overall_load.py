@@ -101,6 +101,15 @@ def test_the_title_of_unrelated_queues_is_about_the_highest_row():
     assert (title.split()[0], numbers(title)) == ("thumbs", [70])
 
 
+@pytest.mark.parametrize("channels", [["abcd"], ["ab", "cd"], ["abc", "d"], ["ac", "b", "d"]], ids="+".join)
+def test_the_chart_counts_each_of_a_workers_channels_once(channels):
+    queues = [Queue(name, 100 * number) for number, name in enumerate("abcd", 1)]
+    worker = Worker("Ada", list("abcd"), channels=list(map(list, channels)), hangs_at=0)
+    watches = list(simulated(queues, [worker]).values())
+    assert LoadSeries(joint_loads(watches)).load_of("Ada").peak == 1000
+    assert {watch.readings[-1].overall_loads["Ada"] for watch in watches} == {1000}
+
+
 def test_a_consumer_that_is_listed_before_its_channel_has_not_left():
     system = simulate([Queue("jobs")], [Worker("Ada", ["jobs"])], seconds=4)
     system["samples"][0]["consumers"][0]["channel_details"] = {}
