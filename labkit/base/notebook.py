@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import os
 import sys
 from collections.abc import Callable
 from typing import Any
@@ -11,6 +12,7 @@ from labkit.base.notebook_server import missing_widgets
 from labkit.base.symbols import printable
 
 STOPPED = "Stopped. You can run this cell again, or move on."
+FOR_READERS_VARIABLE = "LABKIT_FILMS"
 
 _interventions: list[str] = []
 
@@ -20,6 +22,11 @@ def in_notebook() -> bool:
     ipython = sys.modules.get("IPython")
     shell = ipython.get_ipython() if ipython else None
     return getattr(shell, "kernel", None) is not None
+
+
+def runs_for_readers() -> bool:
+    """Return True if this notebook's outputs go into a report or a website, whose readers have no kernel."""
+    return bool(os.environ.get(FOR_READERS_VARIABLE))
 
 
 def show(text: str, markup: str, metadata: dict[str, Any] | None = None) -> None:

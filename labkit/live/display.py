@@ -9,13 +9,12 @@ from __future__ import annotations
 import functools
 import html
 import json
-import os
 import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
 from labkit.base.log import ignoring
-from labkit.base.notebook import heard_at_once, in_notebook, show, widget_advice
+from labkit.base.notebook import heard_at_once, in_notebook, runs_for_readers, show, widget_advice
 from labkit.base.notebook_server import missing_widgets
 from labkit.base.streams import enable_escape_sequences
 from labkit.base.words import plain
@@ -30,15 +29,13 @@ from labkit.live.scene import Scene
 from labkit.live.scene_text import still
 
 VIEW = "application/vnd.jupyter.widget-view+json"  # the MIME type of a widget
-# If this environment variable is set, each run of a timeline chart gets a player.
-PLAYABLE_VARIABLE = "LABKIT_FILMS"
 
 Text = Callable[[], str]
 
 
 def show_players(runs: Sequence[Any]) -> None:
     """Show a folded player for each run, if this notebook is run for readers without a kernel."""
-    for run in runs if os.environ.get(PLAYABLE_VARIABLE) else ():
+    for run in runs if runs_for_readers() else ():
         title = f"Play “{run.name}”" if run.name else "Play this run"
         summary = f'<summary style="cursor:pointer">{html.escape(title)}</summary>'
         show(title, f"<details>{summary}{player_html(scenes_of(run))}</details>")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import html
-import os
 import threading
 from collections.abc import Callable
 from dataclasses import replace
@@ -12,11 +11,12 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
 from labkit.base import notebook
+from labkit.base.notebook import runs_for_readers
 from labkit.base.notebook_server import missing_widgets
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.ledger import Ledger
-from labkit.live import display, html_player
+from labkit.live import html_player
 from labkit.panels import markup
 from labkit.panels.experiment import PanelExperiment
 from labkit.panels.hands_on_setup import Edition
@@ -59,7 +59,7 @@ def _show(lab: Lab, experiment: PanelExperiment, create_widget: Callable[[], Any
     static = f"{markup.questions(experiment)}<p><em>{html.escape(NEEDS_LAB)}</em></p>"
     if not notebook.in_notebook():
         print(text)
-    elif os.environ.get(display.PLAYABLE_VARIABLE):
+    elif runs_for_readers():
         notebook.show(text, static + recording(lab, experiment))
     elif missing_widgets():
         notebook.show_note(notebook.widget_advice("this panel"))

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import psutil
 
 from labkit.base.log import ignoring, logger
-from labkit.base.notebook import in_notebook
+from labkit.base.notebook import in_notebook, runs_for_readers
 from labkit.base.processes import INSPECTION_ERRORS
 
 # Programs that run a script, with their options that take a value.
@@ -69,8 +69,10 @@ def program_on_port(port: int, tap_port: int) -> ClientProgram:
         if not found:
             return ClientProgram()
         environment = _environment(found[0])
-        this_notebook = found[0].pid == os.getpid() and in_notebook()
-        name = "this notebook" if this_notebook else name_of_command(found[0].cmdline())
+        if found[0].pid == os.getpid() and in_notebook():
+            name = "the lesson" if runs_for_readers() else "this notebook"
+        else:
+            name = name_of_command(found[0].cmdline())
         concurrency = int(environment.get(PROGRAM_AT_ONCE, 0)) or None
         return ClientProgram(environment.get(PROGRAM_NAME, name), found[0].pid, concurrency)
     except (*INSPECTION_ERRORS, ValueError):  # ValueError: somebody else's variable

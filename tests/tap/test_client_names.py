@@ -6,6 +6,7 @@ import socket
 import psutil
 import pytest
 
+from labkit.base.notebook import FOR_READERS_VARIABLE
 from labkit.tap.names import name_of_command, program_on_port
 
 
@@ -74,3 +75,14 @@ def test_a_program_is_found_by_its_port_without_root(monkeypatch, refused):
         with socket.create_connection(("127.0.0.1", port)) as client:
             client.sendall(b"AMQP")  # as every client has done when the tap looks it up
             assert program_on_port(client.getsockname()[1], port)[1] == os.getpid()
+
+
+@pytest.mark.parametrize(("for_readers", "name"), [("", "this notebook"), ("1", "the lesson")])
+def test_a_cells_own_connection_has_a_name_that_suits_its_readers(for_readers, name, monkeypatch):
+    monkeypatch.setattr("labkit.tap.names.in_notebook", lambda: True)
+    monkeypatch.setenv(FOR_READERS_VARIABLE, for_readers)
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_connection(server.getsockname()) as client,
+    ):
+        assert program_on_port(client.getsockname()[1], server.getsockname()[1]).name == name

@@ -17,9 +17,9 @@ from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 from nbformat import NotebookNode
 
+from labkit.base.notebook import FOR_READERS_VARIABLE
 from labkit.base.words import plural
 from labkit.lesson.claims import CHECKS_KEY
-from labkit.live.display import PLAYABLE_VARIABLE
 from labkit.setup.course_folder import current_course
 from labkit.setup.lesson_copies import Copies
 
@@ -174,7 +174,7 @@ async def _run(path: Path, environment: Mapping[str, str]) -> ExecutedNotebook:
             store_widget_state=False,
             resources={"metadata": {"path": folder}},
         )
-        names = {PLAYABLE_VARIABLE: "1", "JPY_SESSION_NAME": str(path.absolute())}  # as Jupyter names it
+        names = {FOR_READERS_VARIABLE: "1", "JPY_SESSION_NAME": str(path.absolute())}  # as Jupyter names it
         try:
             await client.async_execute(env={**os.environ, **names, **environment}, stderr=nowhere)
         except CellExecutionError as error:
