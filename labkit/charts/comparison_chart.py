@@ -29,14 +29,12 @@ from labkit.charts.comparison_frame import (
     as_comparison,
     framed,
     nothing_to_compare,
-    one_line_footnote,
     row_names,
 )
 from labkit.charts.target import Surface, Target, render
 from labkit.charts.text_metrics import SMALL, fit, shorten, width_of
 from labkit.errors import UsageError
 from labkit.results import verdict_text
-from labkit.results.circumstances import fault_sentences
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import quoted
 from labkit.results.strategy_result import TIMING_ERROR, Result
@@ -99,8 +97,6 @@ def _draw(results: Comparison, ideals: list[float | None], target: Target) -> Su
     verdict = verdict_text.text(results.verdict, "reader")
     sentence = f"{verdict} {describe_columns(results, columns)}"
     chart = framed(results, verdict_text.title(results.verdict), sentence, FROM_WORKERS, target)
-    if faults := " ".join(fault_sentences(results.results)):
-        one_line_footnote(chart, faults, "The timeline shows when faults occurred during these runs.", INK)
     starred = results.winners if len(results.winners) < len(results) else []
     # A star would recommend the label.
     starred = [result for result in starred if not result.facts.conditions.caveats]

@@ -1,4 +1,4 @@
-"""Give the charts of a comparison what they share: their input, their size, and the workload's name at the bottom."""
+"""Give the charts of a comparison what they share: their input, their size, and the caption at the bottom."""
 
 from __future__ import annotations
 
@@ -6,14 +6,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TypeAlias
 
-from labkit.base.words import plural
+from labkit.charts.caption import caption_lines, setup_of
 from labkit.charts.chart import Chart
-from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, value_range
+from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names
 from labkit.charts.colours import ALARM
 from labkit.charts.target import Surface, Target
 from labkit.charts.text_metrics import fit, names_in, shorten, width_of
 from labkit.charts.time_scale import TimeScale
-from labkit.faults import JOIN
 from labkit.results.circumstances import about_text, label_caveats, label_warning
 from labkit.results.comparison import Comparison, Result
 from labkit.results.phrases import one_line
@@ -71,28 +70,29 @@ def nothing_to_compare(target: Target) -> Surface:
 
 
 def framed(comparison: Comparison, title: str, sentence: str, source: str, target: Target) -> Chart:
-    """Return a chart whose last line names the workload and the source of the numbers, below any speed-up."""
+    """Return a chart whose caption gives the workload, the setup and the source of the numbers, below any speed-up."""
     chart = target.chart(title, f"{sentence} Workload: {comparison.title}.", COMPACT_SIZE)
-    size = plural(max(result.total for result in comparison), "task")
-    teams = [result.workers for result in comparison]
-    team = plural(teams[0], "worker") if len(set(teams)) == 1 else f"{value_range(teams)} workers"
-    if any(fault.kind == JOIN for result in comparison for fault in result.facts.faults):
-        team += " in all"
-    if name := shorten(about_text(comparison.results, "title"), WORKLOAD_WIDTH):
-        workloads = [f"{name} ({size}, {team})", f"{name} ({size})", name]
-    else:
-        workloads = [f"{size}, {team}"]
+    for line in reversed(_caption(comparison, source, chart)):
+        chart.footnote(line)
+    chart.caveat(time_scale(comparison).note)
+    note_caveats(chart, comparison.results)
+    return chart
+
+
+def _caption(comparison: Comparison, source: str, chart: Chart) -> list[str]:
+    """Return the caption's lines. A compact chart leaves out the workload's name if that saves a line."""
     ran_command = [bool(result.facts.conditions.command) for result in comparison]
     if comparison.simulated:
         source = FROM_MODEL
     elif source == FROM_WORKERS and any(ran_command):
         source = FROM_TAP if all(ran_command) else f"{FROM_TAP} and {FROM_WORKERS}"
-    notes = [f"{workload} · Source: {source}" for workload in workloads]
+    name = shorten(about_text(comparison.results, "title"), WORKLOAD_WIDTH)
+    phrases = [*setup_of([result.facts for result in comparison]), f"Source: {source}"]
     room = chart.width - FOOTNOTE_MARGIN
-    chart.footnote(next((note for note in notes if width_of(note) <= room), notes[0]))
-    chart.caveat(time_scale(comparison).note)
-    note_caveats(chart, comparison.results)
-    return chart
+    lines = caption_lines([name, *phrases], room)
+    if chart.compact:
+        return min(lines, caption_lines(phrases, room), key=len)
+    return lines
 
 
 def note_caveats(chart: Chart, results: Sequence[Result]) -> None:

@@ -97,7 +97,7 @@ def test_every_chart_names_the_workload_and_its_source():
     assert "management API" in all_text(loads) and "Uneven tasks" in loads.sentence
     for tab, draw in drawers.items():
         source = "the workers' own records" if tab in TABS[:2] else "RabbitMQ's management API"
-        assert f"Uneven tasks (16 tasks, 4 workers) · Source: {source}" in words(draw())
+        assert f"16 tasks · 4 workers · Source: {source}" in all_text(draw())
 
 
 def test_the_verdict_has_the_headline_and_bars_for_the_median_and_the_95th_percentile():
