@@ -46,20 +46,16 @@ UNKNOWN = MIDDLE
 NEUTRAL = "#6c7480"
 # For classes, customers and nodes, in order of first appearance. Dark and bright colors alternate.
 SERIES = ("#9c48cc", "#a4bc28", "#724e3c", "#dcb8ff", "#c01e6c", "#ecf020")
-# Each built-in strategy's color on a light page, its color on a dark page, and its dash pattern
-STRATEGY_LOOKS = {
-    "prefetch": ("#9036c6", "#ba78fc", "solid"),
-    "round-robin": ("#787800", "#bacc30", "dashed"),
-    "random": ("#c6185a", "#fc4872", "dash-dot"),
-    "two-choices": ("#0c5a60", "#42ded8", "dotted"),
-    "shortest-queue": ("#603618", "#d8ba9c", "long"),
-    "priority-queue": ("#6c60f0", "#babafc", "dash-dot"),
-    "reserved-workers": ("#78185a", "#fcbaea", "solid"),
-    "queue-per-customer": ("#c618a8", "#f64ed8", "dashed"),
-    "queue-per-worker": ("#2a5a0c", "#6cd260", "dash-dot"),
-    "polling": ("#84726c", "#967e6c", "long"),
-    "consumer-priorities": ("#5a0cd8", "#8a66fc", "long"),
-    "single-active-consumer": ("#720c1e", "#ffa098", "dashed"),
+# The colors of strategies on a light page and on a dark page. Color-blind readers can tell any two of them apart.
+STRATEGY_COLORS = {
+    "purple": ("#a000b0", "#a850f8"),
+    "olive": ("#809800", "#b0e000"),
+    "teal": ("#1098b0", "#00d8e8"),
+    "pink": ("#f83088", "#f02078"),
+    "brown": ("#682800", "#f0b090"),
+    "indigo": ("#6050f8", "#7080b8"),
+    "green": ("#007000", "#00b800"),
+    "black": ("#181010", "#e8f0f8"),
 }
 
 _DARK = {
@@ -75,7 +71,7 @@ _DARK = {
     LIGHT_BLUE: "#10344f",
     LIGHT_ORANGE: "#43330c",
     VIOLET: "#5c5fc4",
-    **{light: dark for light, dark, _ in STRATEGY_LOOKS.values()},
+    **dict(STRATEGY_COLORS.values()),
 }
 # How much of the text color each gray has on any other background
 _INK_SHARES = {PAPER: 0.0, FAINT: 0.1, PALE: 0.2, SHADE: 0.35, GREY: 0.75, INK: 1.0}
