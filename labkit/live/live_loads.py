@@ -8,7 +8,7 @@ import json
 import statistics
 import threading
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit.base import checks
@@ -16,16 +16,20 @@ from labkit.base.words import natural
 from labkit.live import front_end
 from labkit.loads import Loads
 from labkit.loads.curve import MIN_GAP, Step
-from labkit.loads.rows import Row, others_row, queue_rows, worker_row
+from labkit.loads.levels import level_labels, level_limits, level_shades
+from labkit.loads.rows import Row, queue_rows, worker_row
 from labkit.loads.series import LoadSeries
 
 WINDOW = 30.0  # seconds
 MAX_WORKER_LANES = 8
 TITLE = "Load per worker"
 MIN_TOP = 2  # messages at the top of a lane, so that a single message doesn't fill it
-# The workers' lanes share the queue's scale up to the larger of these; a longer queue would flatten their curves.
+# A queue that is longer than both of these would flatten the workers' areas, so the chart becomes a heat map.
 MAX_SHARED_TOP = 20  # messages
 MAX_SCALE_RATIO = 4  # times the highest load of a worker
+HEAT_MAP_HOLD = (
+    10.0  # seconds for which a heat map stays after it was last needed, so that the form doesn't flicker
+)
 
 Frame = dict[str, Any]
 
@@ -52,8 +56,8 @@ class LiveLoads:
     Args:
         window: How much time the chart shows, in seconds.
         title: The heading above the lanes.
-        max_lanes: The number of workers that get a lane. If there are more, the most loaded ones are shown, and one
-            more lane adds up the others.
+        max_lanes: The number of workers that are drawn as areas on the queue's scale. With more workers, or with a
+            queue that would flatten the areas, the chart becomes a heat map with a row for every worker.
         height: The chart's height in pixels. By default, it depends on the number of lanes.
 
     Attributes:
@@ -97,8 +101,7 @@ class LiveLoads:
         with self._lock:
             if self._closed:
                 return
-            shown = [lane["name"] for lane in self.frame.get("workers", ())]
-            frame = loads_frame(loads, self.window, self._max_lanes, shown)
+            frame = loads_frame(loads, self.window, self._max_lanes, self.frame.get("crowded_at"))
             if frame["latest"] != self.frame.get("latest"):
                 self._latest_arrived = time.monotonic()
             age = round(time.monotonic() - self._latest_arrived, 2)
@@ -114,10 +117,10 @@ class LiveLoads:
                 self.widget.close()
 
 
-def loads_frame(loads: Loads, window: float, max_lanes: int, shown: Collection[str] = ()) -> Frame:
+def loads_frame(loads: Loads, window: float, max_lanes: int, crowded_at: float | None = None) -> Frame:
     """Return the last ``window`` seconds of the samples as plain data, with times on the samples' clock.
 
-    Of equally busy workers, those that are already ``shown`` keep their lanes.
+    The frame has ``levels`` if it is a heat map. ``crowded_at`` is when areas last didn't fit, from the previous frame.
     """
     times = [sample.time for sample in loads.samples]
     latest = max(times, default=0.0)
@@ -134,27 +137,44 @@ def loads_frame(loads: Loads, window: float, max_lanes: int, shown: Collection[s
         or origin + curve.gone_at > latest - window
         or (name in series.own and series.own[name].peak)
     }
-    by_load = sorted(peaks, key=lambda name: (-peaks[name], name not in shown, natural(name)))
-    workers = [worker_row(series, name) for name in sorted(by_load[:max_lanes], key=natural)]
-    if len(peaks) > max_lanes:
-        workers.append(others_row(series, by_load[max_lanes:]))
+    workers = [worker_row(series, name) for name in sorted(peaks, key=natural)]
     (queues,) = queue_rows([series]) if series.queues else ([Row("queue", "queue", ready=[series.ready])],)
-    worker_peak = max([MIN_TOP, *peaks.values()])
-    shared_limit = max(MAX_SHARED_TOP, MAX_SCALE_RATIO * worker_peak)
-    top = max([worker_peak, *(min(row.total.peak, shared_limit) for row in queues)])
+    worker_peak = max(peaks.values(), default=0)
+    queue_peak = max((row.total.peak for row in queues), default=0)
+    flattens_workers = bool(workers) and queue_peak > max(MAX_SHARED_TOP, MAX_SCALE_RATIO * worker_peak)
+    if len(workers) > max_lanes or flattens_workers:
+        crowded_at = latest
+    elif crowded_at is not None and not 0 <= latest - crowded_at < HEAT_MAP_HOLD:
+        crowded_at = None
+    if crowded_at is None:
+        top = max(MIN_TOP, queue_peak, worker_peak)
+        levels = []
+    else:
+        top = max(MIN_TOP, queue_peak)
+        levels = _levels(worker_peak)
     automatic = _last_automatic_deliveries(loads, origin)
     return {
         "latest": round(latest, 2) if times else None,
         "window": window,
         "interval": round(interval, 2),
         "overdue": round(max(MIN_GAP, 3 * interval), 2),
-        "queues": [_lane(row, origin, top, {}) for row in queues],
-        "workers": [_lane(row, origin, top, automatic) for row in workers],
+        "crowded_at": crowded_at,
+        "top": top,
+        "levels": levels,
+        "queues": [_lane(row, origin, {}) for row in queues],
+        "workers": [_lane(row, origin, automatic) for row in workers],
         "note": _source(series) if times else "Waiting for RabbitMQ's management API…",
     }
 
 
-def _lane(row: Row, origin: float, top: int, automatic: Mapping[str, float]) -> Frame:
+def _levels(peak: int) -> list[Frame]:
+    """Return the heat map's color scale: the highest load, the label and the shade of each level above zero."""
+    limits = level_limits(peak)
+    levels = zip(limits, level_labels(limits), level_shades(limits), strict=True)
+    return [{"limit": limit, "label": label, "shade": shade} for limit, label, shade in levels]
+
+
+def _lane(row: Row, origin: float, automatic: Mapping[str, float]) -> Frame:
     def moment(seconds: float) -> float:
         return round(origin + seconds, 2)
 
@@ -167,13 +187,11 @@ def _lane(row: Row, origin: float, top: int, automatic: Mapping[str, float]) -> 
     return {
         "name": row.name,
         "kind": row.kind,
-        "top": max(top, row.total.peak),
-        "rescaled": row.total.peak > top,
         "steps": moved(row.total.steps),
         "unacked": moved(row.unacknowledged.steps),
         "certain": moved(certain),
         "has_ready": any(curve.peak for curve in row.ready),
-        "zero": "" if row.name in automatic or (automatic and row.kind == "others") else zero,
+        "zero": "" if row.name in automatic else zero,
         "gaps": [[moment(start), moment(end)] for start, end in row.gaps],
         "brief": [[moment(start), moment(end)] for start, end in row.brief],
         "automatic": automatic.get(row.name),

@@ -1,16 +1,19 @@
 """The scrolling load chart: what a frame holds, and how a browser draws it."""
 
+import io
+import itertools
 import json
 
 import pytest
-from PIL import ImageColor
-from support.sampled_runs import crash, crowd, no_limit, sampled, swamped
+from PIL import Image, ImageColor
+from support.sampled_runs import GONE, SILENT, crash, crowd, no_limit, sampled, swamped
 
 from labkit.charts.loads_panel import OWN, UNACKED
 from labkit.errors import UsageError
 from labkit.live import front_end
-from labkit.live.live_loads import LiveLoads, loads_frame
+from labkit.live.live_loads import HEAT_MAP_HOLD, LiveLoads, loads_frame
 from labkit.loads import Load, Loads, Sample
+from labkit.loads.levels import level_limits, level_shades
 from labkit.loads.series import LoadSeries
 
 
@@ -28,7 +31,7 @@ def test_the_lanes_are_the_curves_of_the_series():
         durations = [(pytest.approx(step.end - step.start), step.value) for step in curve.steps]
         assert [(end - start, value) for start, end, value in lane["steps"]] == durations
         assert lane["steps"][-1][1] == loads.samples[-1].time
-        assert lane["top"] == 8
+    assert frame["top"] == 8 and not frame["levels"]
 
 
 def test_a_frame_has_only_the_window_however_long_the_history_is():
@@ -44,15 +47,33 @@ def test_a_worker_that_left_keeps_its_lane_until_it_has_scrolled_out():
     assert names(loads_frame(crash().loads, window=2, max_lanes=8)) == ["Ada"]
 
 
-def test_of_200_workers_the_busiest_get_lanes_and_the_rest_are_added_up():
-    frame = loads_frame(crowd(200).loads, window=30, max_lanes=8)
-    assert names(frame)[:-1] == [f"worker-{number}" for number in range(192, 200)]
-    assert frame["workers"][-1]["top"] == sum(range(192))
+@pytest.mark.parametrize(("workers", "is_heat_map"), [(8, False), (9, True), (200, True)])
+def test_every_worker_has_a_row_and_a_large_team_is_a_heat_map(workers, is_heat_map):
+    frame = loads_frame(crowd(workers).loads, window=30, max_lanes=8)
+    assert names(frame) == [f"worker-{number}" for number in range(workers)]
+    limits = [level["limit"] for level in frame["levels"]]
+    assert limits == (level_limits(workers - 1) if is_heat_map else [])
 
 
-def test_equally_busy_workers_keep_their_lanes():
-    loads = sampled(Ada=[1] * 9, Ben=[1] * 9, Cy=[1] * 9).loads
-    assert names(loads_frame(loads, window=30, max_lanes=1, shown=["Cy"]))[0] == "Cy"
+@pytest.mark.parametrize(
+    ("load", "ready", "top", "is_heat_map"),
+    [(1, 20, 20, False), (1, 21, 21, True), (50, 200, 200, False), (50, 201, 201, True), (50, 3, 50, False)],
+)
+def test_a_queue_that_would_flatten_the_workers_makes_a_heat_map(load, ready, top, is_heat_map):
+    frame = loads_frame(sampled(Ada=[load] * 5, Ben=[1] * 5, ready=[ready] * 5).loads, window=30, max_lanes=8)
+    assert (frame["top"], bool(frame["levels"])) == (top, is_heat_map)
+
+
+def test_the_form_does_not_flicker_while_the_queue_hovers_around_the_limit():
+    ready = [21, 20, 20, 20, 20, 20] * 4 + [0] * 20
+    chart = LiveLoads(window=1)
+    forms = []
+    for seconds in range(1, len(ready)):
+        chart.update(sampled(Ada=[1] * seconds, Ben=[1] * seconds, ready=ready).loads)
+        forms.append(bool(chart.frame["levels"]))
+    chart.close()
+    assert [form for form, _ in itertools.groupby(forms)] == [True, False]
+    assert sum(forms) <= 24 + HEAT_MAP_HOLD
 
 
 def test_a_lane_is_marked_while_an_automatic_delivery_is_in_the_window():
@@ -79,7 +100,8 @@ def show(page, frame):
     script = front_end.script("loads_chart.js")
     style = front_end.style() + front_end.read("loads_chart.css")
     page.set_content(f"<style>{style}</style><script>{script}</script>")
-    page.evaluate("(frame) => new LoadsChart(document.body).show(frame)", json.loads(json.dumps(frame)))
+    page.evaluate("window.chart = new LoadsChart(document.body)")
+    page.evaluate("(frame) => chart.show(frame)", json.loads(json.dumps(frame)))
 
 
 def test_a_browser_scrolls_the_lanes_and_hatches_the_time_without_samples(page):
@@ -116,6 +138,48 @@ def test_a_browser_draws_an_own_queue_as_the_still_chart_does(page):
     )
     assert ada.locator(".lk-load-scale span").all_inner_texts() == ["9", "0"]
     assert ben.locator(".zero").inner_text() == "no load"
+
+
+@pytest.mark.parametrize("workers", [16, 200])
+def test_a_browser_tells_loads_zero_missing_data_and_absence_apart_in_a_heat_map(page, workers):
+    courses = {f"worker-{number}": [1] * 12 for number in range(workers)}
+    courses["worker-4"] = [3] * 12
+    courses["worker-6"] = [0] * 12
+    courses["worker-8"] = [SILENT] * 12
+    courses["worker-10"] = [1] * 4 + [GONE] * 8
+    chart = LiveLoads(window=10)
+    chart.update(sampled(ready=[500] * 12, **courses).loads, final=True)
+    chart.close()
+    page.set_viewport_size({"width": 1280, "height": 720})
+    show(page, chart.frame)
+    picture = Image.open(io.BytesIO(page.screenshot())).convert("RGB")
+    rows = page.locator(".heat .lk-load-plot")
+
+    def colors(row):
+        box = rows.nth(row).bounding_box()
+        return {picture.getpixel((x, int(box["y"] + box["height"] / 2))) for x in range(900, 920)}
+
+    lightest, _, darkest = map(ImageColor.getrgb, level_shades(level_limits(3)))
+    assert rows.count() == workers
+    assert (colors(2), colors(4), colors(10)) == ({lightest}, {darkest}, {(255, 255, 255)})
+    ((red, green, blue),) = colors(6)
+    assert 225 < red == green == blue < 245
+    assert len(colors(8)) > 1
+    assert page.locator(".heat .trouble:visible").count() == 1
+    assert page.locator(".lk-load-scale span").all_inner_texts() == ["500", "0"]
+    assert page.locator(".lk-loads").bounding_box()["height"] < 600
+    boxes = [name.bounding_box() for name in page.locator(".heat:not(.unlabeled) .lk-load-name").all()]
+    assert len(boxes) >= 16
+    assert all(upper["y"] + upper["height"] <= lower["y"] for upper, lower in itertools.pairwise(boxes))
+
+
+def test_a_browser_changes_the_form_and_back(page):
+    show(page, {})
+    for workers, heat_rows in [(2, 0), (12, 12), (9, 9), (3, 0)]:
+        frame = {**loads_frame(crowd(workers).loads, window=10, max_lanes=8), "age": 0, "final": True}
+        page.evaluate("(frame) => chart.show(frame)", frame)
+        assert page.locator(".lk-load-name").all_inner_texts()[1:] == names(frame)
+        assert page.locator(".heat").count() == heat_rows
 
 
 @pytest.mark.parametrize("bands", [0, 1])

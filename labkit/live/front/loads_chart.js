@@ -9,6 +9,10 @@ const LINE = 1.15;            // em; the height of a label
 const AUTOMATIC_REMARKS = [["auto-ack hides the load", 10.6], ["auto-ack", 4.2]];  // with their widths in em
 const TICK_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600];  // seconds
 const MIN_TICK_DISTANCE = 5;  // em
+const QUEUE_STRIP = 4;        // em; the height of a queue's lane above a heat map
+const HEAT_MAP_HEIGHT = 28;   // em, which the rows share within the next two limits
+const MIN_HEAT_ROW = 2;       // px
+const MAX_HEAT_ROW = 2;       // em
 
 // Keep exactly `count` children in `parent`, and return them.
 function pool(parent, count, create) {
@@ -37,59 +41,118 @@ function areaPath(steps, baseline) {
   }).join("");
 }
 
+// Return the steps that are in view, with their edges in pixels.
+function placed(steps, view) {
+  return steps
+    .map(([start, end, value]) => ({ left: view.x(start), right: view.x(end), value }))
+    .filter(({ left, right }) => right > left);
+}
+
+// Return the heat map's levels for a page with this text color. On a dark page, a higher load is brighter, and the
+// darkest shade is lightened so that it differs from no load.
+function themed(levels, textColor) {
+  const [, green] = textColor.match(/[\d.]+/g);
+  if (green < 128) return levels;
+  return levels.map((level, index) => ({ ...level, shade: `color-mix(in srgb,${levels.at(-1 - index).shade} 78%,#ffd27f)` }));
+}
+
+function drawPeriods(layer, periods, view) {
+  const spans = placed(periods, view);
+  pool(layer, spans.length, () => add(layer, "div")).forEach((element, index) => {
+    const { left, right } = spans[index];
+    setStyle(element, `left:${left}px;width:${right - left}px`);
+  });
+}
+
+// What both forms show of a queue or a worker: its name, its latest number, and what the API couldn't see.
 class LoadLane {
   constructor(parent) {
     this.element = add(parent, "div", { class: "lk-load-lane", role: "row" });
     this.name = add(this.element, "div", { class: "lk-load-name", role: "rowheader" });
     this.scale = add(this.element, "div", { class: "lk-load-scale", "aria-hidden": "true" });
-    this.top = add(this.scale, "span");
-    this.zero = add(this.scale, "span", {}, "0");
     this.plot = add(this.element, "div", { class: "lk-load-plot", "aria-hidden": "true" });
     this.gaps = add(this.plot, "div", { class: "lk-load-gaps" });
     this.brief = add(this.plot, "div", { class: "lk-load-brief" });
-    const svg = addShape(this.plot, "svg", {});
-    this.baseline = addShape(svg, "path", { class: "lk-load-baseline" });
-    this.ready = addShape(svg, "path", {});
-    this.unacked = addShape(svg, "path", { class: "unacked" });
-    this.labels = add(this.plot, "div", { class: "lk-load-labels" });
     this.automatic = add(this.plot, "div", { class: "lk-load-remark" });
     this.gone = add(this.plot, "div", { class: "lk-load-remark trouble" });
     this.current = add(this.element, "div", { class: "lk-load-current", role: "cell" });
   }
 
-  // `view` has the plot's size, the font size, `x(time)`, and the period for which a sample is `overdue`, if any.
+  // `view` has the plot's size, the font size, `x(time)`, the scales, and the period for which a sample is `overdue`.
   draw(lane, view) {
     const isGone = lane.gone !== null;
-    setText(this.name, lane.rescaled ? `${lane.name} (rescaled)` : lane.name);
-    setText(this.top, lane.top.toLocaleString("en-US"));
-    this.zero.hidden = view.height < 2.6 * view.em;
-    this.element.dataset.kind = lane.kind;
+    setText(this.name, lane.name);
+    setAttribute(this.element, "data-kind", lane.kind);
     setAttribute(this.name, "title", lane.name);
     const isUnknown = lane.current === null || view.overdue;
     setText(this.current, isGone ? "✕" : isUnknown ? "?" : lane.current.toLocaleString("en-US"));
     this.element.classList.toggle("gone", isGone);
-    const y = (value) => view.height * (1 - LANE_FILL * value / lane.top) - 1;
-    const placed = (periods) => periods
-      .map(([start, end, value]) => ({ left: view.x(start), right: view.x(end), y: y(value), value }))
-      .filter(({ left, right }) => right > left);
-    const steps = placed(lane.steps);
-    const certain = placed(lane.certain);
-    setAttribute(this.baseline, "d", certain.map(({ left, right }) => `M${left} ${y(0)}H${right}`).join(""));
-    setAttribute(this.ready, "class", lane.kind === "queue" ? "ready" : "own");
-    setAttribute(this.ready, "d", lane.has_ready ? areaPath(steps, y(0)) : "");
-    setAttribute(this.unacked, "d", areaPath(placed(lane.unacked), y(0)));
-    this.#drawPeriods(this.gaps, view.overdue && !isGone ? [...lane.gaps, view.overdue] : lane.gaps, view);
-    this.#drawPeriods(this.brief, lane.brief, view);
-    this.#drawLabels(lane, certain, view);
-    this.#drawRemarks(lane, steps, view);
+    drawPeriods(this.gaps, view.overdue && !isGone ? [...lane.gaps, view.overdue] : lane.gaps, view);
+    drawPeriods(this.brief, lane.brief, view);
+    this.#drawRemarks(lane, view);
   }
 
-  #drawPeriods(layer, periods, view) {
-    const spans = periods.map((period) => period.map(view.x)).filter(([left, right]) => right > left);
-    pool(layer, spans.length, () => add(layer, "div")).forEach((element, index) => {
-      const [left, right] = spans[index];
-      setStyle(element, `left:${left}px;width:${right - left}px`);
+  #drawRemarks(lane, view) {
+    const end = lane.gone === null ? view.width : view.x(lane.gone);
+    const room = (view.width - end) / view.em;
+    setText(this.gone, room > 8 && !view.isThin ? "✕ disconnected" : room > 1.2 ? "✕" : "");
+    setStyle(this.gone, `left:${end}px`);
+    // The remark goes where the worker last received such a message, and never on top of a load.
+    const at = lane.automatic === null ? 0 : view.x(lane.automatic);
+    const loaded = at ? placed(lane.steps, view).filter((step) => step.value) : [];
+    const from = Math.max(0, ...loaded.filter((step) => step.left < at).map((step) => step.right));
+    const until = Math.min(end, ...loaded.filter((step) => step.left >= at).map((step) => step.left));
+    const [text, width] = AUTOMATIC_REMARKS.find(([, needed]) => at && until - from >= needed * view.em) ?? ["", 0];
+    setText(this.automatic, view.isThin ? "" : text);
+    setStyle(this.automatic, `left:${Math.min(Math.max(at, from), until - width * view.em)}px`);
+  }
+}
+
+// A worker's row in the heat map.
+class HeatLane extends LoadLane {
+  constructor(parent) {
+    super(parent);
+    this.element.classList.add("heat");
+  }
+
+  draw(lane, view, row) {
+    super.draw(lane, view);
+    this.element.classList.toggle("unlabeled", row % view.rowsPerLabel > 0);
+    const stops = placed(lane.steps, view).map(({ left, right, value }) => {
+      const shade = value ? view.levels.find((level) => value <= level.limit).shade : "var(--lk-no-load)";
+      return `transparent 0 ${left}px,${shade} 0 ${right}px,`;
     });
+    // The offset lines up the hatching of neighboring rows.
+    const offset = `--lk-offset:${-Math.round(row * view.height)}px`;
+    setStyle(this.plot, `${offset};background-image:linear-gradient(90deg,${stops.join("")}transparent 0 100%)`);
+  }
+}
+
+class AreaLane extends LoadLane {
+  constructor(parent) {
+    super(parent);
+    this.top = add(this.scale, "span");
+    this.zero = add(this.scale, "span", {}, "0");
+    const svg = addShape(this.plot, "svg", {});
+    this.baseline = addShape(svg, "path", { class: "lk-load-baseline" });
+    this.ready = addShape(svg, "path", {});
+    this.unacked = addShape(svg, "path", { class: "unacked" });
+    this.labels = add(this.plot, "div", { class: "lk-load-labels" });
+    this.plot.append(this.automatic, this.gone);
+  }
+
+  draw(lane, view) {
+    super.draw(lane, view);
+    setText(this.top, view.top.toLocaleString("en-US"));
+    this.zero.hidden = view.height < 2.6 * view.em;
+    const y = (value) => view.height * (1 - LANE_FILL * value / view.top) - 1;
+    const raised = (steps) => placed(steps, view).map((step) => ({ ...step, y: y(step.value) }));
+    const certain = raised(lane.certain);
+    setAttribute(this.baseline, "d", certain.map(({ left, right }) => `M${left} ${y(0)}H${right}`).join(""));
+    setAttribute(this.ready, "class", lane.kind === "queue" ? "ready" : "own");
+    setAttribute(this.ready, "d", lane.has_ready ? areaPath(raised(lane.steps), y(0)) : "");
+    setAttribute(this.unacked, "d", areaPath(raised(lane.unacked), y(0)));
+    this.#drawLabels(lane, view.levels.length ? [] : certain, view);
   }
 
   #drawLabels(lane, steps, view) {
@@ -109,27 +172,13 @@ class LoadLane {
       setStyle(element, `left:${left}px;width:${right - left}px;top:${inside ? y + 1 : y - line - 1}px`);
     });
   }
-
-  #drawRemarks(lane, steps, view) {
-    const end = lane.gone === null ? view.width : view.x(lane.gone);
-    const room = (view.width - end) / view.em;
-    setText(this.gone, room > 8 ? "✕ disconnected" : room > 1.2 ? "✕" : "");
-    setStyle(this.gone, `left:${end}px`);
-    // The remark goes where the worker last received such a message, and never on top of a load.
-    const at = lane.automatic === null ? 0 : view.x(lane.automatic);
-    const loaded = steps.filter((step) => step.value);
-    const from = Math.max(0, ...loaded.filter((step) => step.left < at).map((step) => step.right));
-    const until = Math.min(end, ...loaded.filter((step) => step.left >= at).map((step) => step.left));
-    const [text, width] = AUTOMATIC_REMARKS.find(([, needed]) => at && until - from >= needed * view.em) ?? ["", 0];
-    setText(this.automatic, text);
-    setStyle(this.automatic, `left:${Math.min(Math.max(at, from), until - width * view.em)}px`);
-  }
 }
 
 export class LoadsChart {
   #frame = null;
   #arrived = 0;
-  #lanes = [];
+  #queues = [];
+  #workers = [];
   #timer = null;
   #reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 
@@ -143,11 +192,14 @@ export class LoadsChart {
     this.axis = add(header, "div", { class: "lk-load-axis", "aria-hidden": "true" });
     add(header, "div", { role: "columnheader" }, "latest");
     const legend = add(this.body, "div", { class: "lk-load-legend" });
-    add(legend, "span", { class: "unacked" }, "unacked");
+    this.levelKeys = add(legend, "div", { class: "lk-load-levels" });
+    this.unackedKey = add(legend, "span", { class: "unacked" }, "unacked");
     this.ownKey = add(legend, "span", { class: "own" }, "own queue");
     add(legend, "span", { class: "ready" }, "ready");
     this.briefKey = add(legend, "span", { class: "brief", title: "Tasks came and went between two reports" }, "brief tasks");
     add(legend, "span", { class: "no-data" }, "no data");
+    this.goneKey = add(legend, "div", { class: "lk-load-gone" }, "✕ disconnected");
+    this.automaticKey = add(legend, "div");
     this.note = add(legend, "div", { class: "lk-load-note" });
     this.resizes = new ResizeObserver(() => this.draw());
     this.resizes.observe(this.root);
@@ -157,13 +209,8 @@ export class LoadsChart {
     if (!frame.queues) return;
     this.#frame = frame;
     this.#arrived = performance.now();
-    const lanes = frame.queues.length + frame.workers.length;
-    while (this.#lanes.length > lanes) this.#lanes.pop().element.remove();
-    while (this.#lanes.length < lanes) this.#lanes.push(new LoadLane(this.table));
-    this.ownKey.hidden = !frame.workers.some((lane) => lane.has_ready);
-    this.briefKey.hidden = ![...frame.queues, ...frame.workers].some((lane) => lane.brief.length);
-    const laneHeight = clamp(20 / lanes, 2.4, 5);
-    setStyle(this.table, `grid-template-rows:repeat(${lanes},minmax(0,${frame.height ? "1fr" : `var(--lk-lane,${laneHeight}em)`})) auto`);
+    this.#arrangeLanes(frame);
+    this.#showLegend(frame);
     setStyle(this.body, frame.height ? `height:${frame.height}px` : "");
     this.root.classList.toggle("sized", Boolean(frame.height));
     setText(this.title, frame.title);
@@ -173,24 +220,73 @@ export class LoadsChart {
     this.draw();
   }
 
+  #arrangeLanes({ queues, workers, levels, height }) {
+    const WorkerLane = levels.length ? HeatLane : AreaLane;
+    const canReuse = this.#queues.length === queues.length && this.#workers[0] instanceof WorkerLane;
+    while (this.#workers.length > (canReuse ? workers.length : 0)) this.#workers.pop().element.remove();
+    while (this.#queues.length > queues.length) this.#queues.pop().element.remove();
+    while (this.#queues.length < queues.length) this.#queues.push(new AreaLane(this.table));
+    while (this.#workers.length < workers.length) this.#workers.push(new WorkerLane(this.table));
+    let queueSize = height ? "1fr" : `var(--lk-lane,${clamp(20 / (queues.length + workers.length), 2.4, 5)}em)`;
+    let workerSize = queueSize;
+    if (levels.length) {
+      queueSize = height ? `${Math.max(1, workers.length / 4)}fr` : `var(--lk-lane,${QUEUE_STRIP}em)`;
+      workerSize = height ? "1fr" : `clamp(${MIN_HEAT_ROW}px,${HEAT_MAP_HEIGHT / Math.max(1, workers.length)}em,var(--lk-lane,${MAX_HEAT_ROW}em))`;
+    }
+    const sizes = [...queues.map(() => queueSize), ...workers.map(() => workerSize)];
+    setStyle(this.table, `grid-template-rows:${sizes.map((size) => `minmax(0,${size})`).join(" ")} auto`);
+  }
+
+  #showLegend({ queues, workers, levels }) {
+    const isHeatMap = levels.length > 0;
+    this.root.classList.toggle("heat-map", isHeatMap);
+    this.unackedKey.hidden = isHeatMap;
+    this.ownKey.hidden = isHeatMap || !workers.some((lane) => lane.has_ready);
+    this.briefKey.hidden = ![...queues, ...workers].some((lane) => lane.brief.length);
+    this.goneKey.hidden = !isHeatMap || workers.every((lane) => lane.gone === null);
+    // Thin rows have no room for this remark, and would look idle without it.
+    const automatic = isHeatMap ? workers.filter((lane) => lane.automatic !== null).length : 0;
+    setText(this.automaticKey, `auto-ack hides the load of ${automatic} ${automatic === 1 ? "worker" : "workers"}`);
+    this.automaticKey.hidden = !automatic;
+  }
+
   draw() {
     const frame = this.#frame;
-    if (!this.#lanes.length || document.hidden) return;
-    const { clientWidth: width, clientHeight: height } = this.#lanes[0].plot;
+    const first = this.#queues[0] ?? this.#workers[0];
+    if (!first || document.hidden) return;
+    const { clientWidth: width, clientHeight: height } = first.plot;
     if (!width) return;
+    const rowHeight = this.#workers[0]?.plot.getBoundingClientRect().height || height || 1;
     const latest = frame.latest ?? 0;
     const age = frame.age + (performance.now() - this.#arrived) / 1000;
     // The right edge trails the samples by one interval, so that the curves reach it.
     const now = frame.final ? latest : latest + age - frame.interval;
+    const { fontSize, color } = getComputedStyle(this.table);
     const view = {
       width,
       height,
-      em: parseFloat(getComputedStyle(this.table).fontSize),
+      em: parseFloat(fontSize),
+      top: frame.top,
+      levels: themed(frame.levels, color),
       overdue: !frame.final && age > frame.overdue ? [latest, now] : null,
       x: (time) => Math.round(10 * clamp(width * (1 - (now - time) / frame.window), 0, width)) / 10,
     };
-    [...frame.queues, ...frame.workers].forEach((lane, index) => this.#lanes[index].draw(lane, view));
+    const isThin = frame.levels.length > 0 && rowHeight < LINE * view.em;
+    const rowsPerLabel = isThin ? Math.ceil(1.4 * view.em / rowHeight) : 1;
+    const workerView = frame.levels.length ? { ...view, height: rowHeight, isThin, rowsPerLabel } : view;
+    this.root.classList.toggle("thin", isThin);
+    frame.queues.forEach((lane, row) => this.#queues[row].draw(lane, view));
+    frame.workers.forEach((lane, row) => this.#workers[row].draw(lane, workerView, row));
     this.#drawAxis(frame, view);
+    this.#drawColorScale(view);
+  }
+
+  #drawColorScale({ levels }) {
+    const keys = levels.length ? [{ label: "0", shade: "var(--lk-no-load)" }, ...levels] : [];
+    pool(this.levelKeys, keys.length, () => add(this.levelKeys, "span")).forEach((element, index) => {
+      setText(element, keys[index].label);
+      setStyle(element, `--lk-fill:${keys[index].shade}`);
+    });
   }
 
   #drawAxis({ window, final }, { width, em }) {
