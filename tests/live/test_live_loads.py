@@ -162,9 +162,9 @@ def test_a_browser_tells_loads_zero_missing_data_and_absence_apart_in_a_heat_map
     lightest, _, darkest = map(ImageColor.getrgb, level_shades(level_limits(3)))
     assert rows.count() == workers
     assert (colors(2), colors(4), colors(10)) == ({lightest}, {darkest}, {(255, 255, 255)})
-    ((red, green, blue),) = colors(6)
-    assert 225 < red == green == blue < 245
-    assert len(colors(8)) > 1
+    # The browser dithers a mixed color.
+    assert all(230 < min(color) <= max(color) < 240 for color in colors(6))
+    assert min(colors(8))[0] < 220 and max(colors(8)) == (255, 255, 255)
     assert page.locator(".heat .trouble:visible").count() == 1
     assert page.locator(".lk-load-scale span").all_inner_texts() == ["500", "0"]
     assert page.locator(".lk-loads").bounding_box()["height"] < 600
