@@ -96,7 +96,7 @@ def test_a_command_that_compares_or_plans_succeeds(line, folder):
     if "--command" in line:
         line += " --workload 2,1,1"  # commands take turns, so the default workload is slow
         for name in ("worker.py", "v2.py"):
-            (folder / name).write_text(block("own-worker.md", "import pika"), encoding="utf-8")
+            (folder / name).write_text(block("strategies.md", "import pika"), encoding="utf-8")
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     done = labkit(*shlex.split(line), cwd=folder, timeout=300, PATH=path)
     assert done.returncode == 0 and done.stdout and "Traceback" not in done.stderr, done.stdout + done.stderr

@@ -88,6 +88,6 @@ def test_the_margins_of_a_tie():
 
 
 def test_the_legend_has_every_label_of_a_timeline():
-    cells = [row[1] for row in rows(section("legends.md", "Timelines"))]
+    cells = [row[1] for row in rows(section("charts.md", "The timeline"))]
     labels = {*cells, *", ".join(cells).split(", ")}
     assert {style.label for style in STYLES.values()} - labels == set()

@@ -1,6 +1,6 @@
 """Open the playground in your browser, and compare dispatch strategies without writing code.
 
-Ctrl-C works as it does for `labkit start`. See docs/comparing/playground.md.
+Ctrl-C works as it does for `labkit start`. See docs/comparing/strategies.md.
 """
 
 from __future__ import annotations

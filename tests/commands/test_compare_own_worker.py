@@ -28,7 +28,7 @@ LOGGING = """\
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path, monkeypatch):
-    worker = block("own-worker.md", "import pika").replace("    time.sleep(", LOGGING)
+    worker = block("strategies.md", "import pika").replace("    time.sleep(", LOGGING)
     for name in ("worker.py", "v2.py"):
         (tmp_path / name).write_text(worker, encoding="utf-8")
     monkeypatch.chdir(tmp_path)

@@ -35,7 +35,7 @@ SETTINGS = Settings(
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path, monkeypatch):
-    worker = block("own-worker.md", "import pika").replace("    connection =", MARKING)
+    worker = block("strategies.md", "import pika").replace("    connection =", MARKING)
     for name in ("worker.py", "v2.py"):
         (tmp_path / name).write_text(worker, encoding="utf-8")
     monkeypatch.chdir(tmp_path)
