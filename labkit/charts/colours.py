@@ -20,6 +20,8 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.text import Text
 
+from labkit.loads.levels import DARK_SHADES, SHADES
+
 # The Okabe-Ito palette for color-blind readers, with a slightly bluer purple that stays apart from the green.
 ORANGE, SKY, GREEN, BLUE, VERMILLION, PURPLE = (
     "#e69f00", "#56b4e9", "#009e73", "#0072b2", "#d55e00", "#cc79ad",
@@ -71,6 +73,7 @@ _DARK = {
     LIGHT_BLUE: "#10344f",
     LIGHT_ORANGE: "#43330c",
     VIOLET: "#5c5fc4",
+    **dict(zip(SHADES, DARK_SHADES, strict=True)),
     **dict(STRATEGY_COLORS.values()),
 }
 # How much of the text color each gray has on any other background
