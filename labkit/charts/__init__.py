@@ -1,8 +1,8 @@
 """Charts of runs, comparisons and measurements, sized for a projector.
 
 Most scripts need ``loads`` (each worker's load over time), ``timeline`` (which worker processed which task, and when),
-``backlog`` (the queue's depth over time) or ``comparison`` (strategies side by side). The other charts belong to
-individual lessons and to the planner.
+``backlog`` (the queue's depth over time), ``waits`` (how long tasks waited) or ``comparison`` (strategies side by
+side). The other charts belong to individual lessons and to the planner.
 
 Each chart function returns a ``Chart``, whose title states the finding. A notebook displays it automatically. In a
 script, call its ``show`` method to open a window or ``savefig`` to write a file, or pass it to ``to_bytes``.
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from labkit.charts.survival_chart import survival
     from labkit.charts.sweep_chart import sweep
     from labkit.charts.timeline_chart import timeline
+    from labkit.charts.waits_chart import waits
 else:
     # Each chart is imported on first use, and matplotlib with the first one.
     __getattr__ = lazy_attributes(
@@ -49,6 +50,7 @@ else:
             "sweep": "labkit.charts.sweep_chart:sweep",
             "timeline": "labkit.charts.timeline_chart:timeline",
             "to_bytes": "labkit.charts.chart:to_bytes",
+            "waits": "labkit.charts.waits_chart:waits",
         },
     )
 
@@ -69,4 +71,5 @@ __all__ = [
     "sweep",
     "timeline",
     "to_bytes",
+    "waits",
 ]
