@@ -20,7 +20,7 @@ from labkit.loads import Loads
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 
-TABS = ["Verdict", "Timeline", "Worker load", "Tasks per worker"]
+TABS = ["Verdict", "Timeline", "Worker load", "Tasks per worker", "Waits"]
 NAMES = [
     "round-robin, automatic ack",
     "single active consumer",
@@ -95,9 +95,8 @@ def test_every_chart_names_the_workload_and_its_source():
     assert list(drawers) == TABS
     loads = drawers.pop("Worker load")()
     assert "management API" in all_text(loads) and "Uneven tasks" in loads.sentence
-    for tab, draw in drawers.items():
-        source = "the workers' own records" if tab in TABS[:2] else "RabbitMQ's management API"
-        assert f"16 tasks · 4 workers · Source: {source}" in all_text(draw())
+    for draw in drawers.values():
+        assert "16 tasks · 4 workers · Source: the workers' own records" in all_text(draw())
 
 
 def test_the_verdict_has_the_headline_and_bars_for_the_median_and_the_95th_percentile():
@@ -119,7 +118,7 @@ def test_the_verdict_has_the_headline_and_bars_for_the_median_and_the_95th_perce
 def test_an_incomplete_run_gets_neither_a_short_bar_nor_a_star():
     comparison = simulated_runs.crash()
     chart = charts.comparison(comparison)
-    lossy, complete, stranding = (bar.get_width() for bar in chart.axes[-1].patches)
+    lossy, complete, stranding = (bar.get_width() for bar in chart.axes[1].patches)
     assert lossy == stranding > complete == 6.0
     assert {"14 (10 lost)", "19 (5 stranded)", "incomplete"} <= set(words(chart))
     assert [text for text in words(chart) if "★" in text] == ["★ prefetch 1"]
@@ -127,9 +126,10 @@ def test_an_incomplete_run_gets_neither_a_short_bar_nor_a_star():
     timeline = words(charts.timeline(comparison))
     assert {"10 lost", "6.0 s", "5 stranded"} <= set(timeline)
     assert "4.0 s" not in timeline
-    for tab in TABS[2:]:
-        text = all_text(charts.comparison_charts(comparison, compact=True)[tab]())
-        assert "auto-ack (10 lost)" in text and "queue per worker (5 stranded)" in text
+    drawers = charts.comparison_charts(comparison, compact=True)
+    text = all_text(drawers["Worker load"]())
+    assert "auto-ack (10 lost)" in text and "queue per worker (5 stranded)" in text
+    assert {"10 lost", "5 stranded"} <= set(words(drawers["Tasks per worker"]()))
 
 
 def test_a_timeline_of_plain_runs_does_not_call_an_incomplete_one_fast():

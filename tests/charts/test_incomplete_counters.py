@@ -5,8 +5,11 @@ from dataclasses import replace
 import pytest
 from support.chart_text import words
 from support.simulated_runs import simulated, workload
+from support.totals_picture import bar_heights
 
 from labkit import charts
+from labkit.charts.comparison_totals import draw_totals
+from labkit.charts.target import Target
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads
 from labkit.results.comparison import Comparison, Result
@@ -32,14 +35,14 @@ def undercounted(trouble):
 
 
 def totals_chart(run):
-    return charts.comparison_charts(Comparison((Result.from_run(run),)))["Tasks per worker"]()
+    return draw_totals(Comparison((Result.from_run(run),)), "", Target())
 
 
 @pytest.mark.parametrize("trouble", [RESTART, RECONNECT], ids=["restart", "reconnect"])
 def test_incomplete_counters_are_replaced_or_marked(trouble):
     run = undercounted(trouble)
     totals = totals_chart(run)
-    assert [bar.get_width() for bar in totals.axes[0].patches] == [6, 6]
+    assert bar_heights(totals) == [[6, 6]]
     assert "incomplete" in charts.loads(run).sentence
     bars = charts.loads(replace(run, loads=Loads(run.loads.final)))
     assert "5" not in bars.title
@@ -57,7 +60,7 @@ def test_a_reconnect_is_not_mistaken_for_slow_statistics():
 
 def test_an_undisturbed_run_shows_what_the_api_counted():
     run = undercounted([])
-    assert [bar.get_width() for bar in totals_chart(run).axes[0].patches] == [5, 2]
+    assert bar_heights(totals_chart(run)) == [[5, 2]]
     assert "5 messages to Ada and 2 to Ben" in charts.loads(run).sentence
 
 

@@ -13,7 +13,9 @@ from support.sampled_runs import prefetch_one
 
 from labkit import charts
 from labkit.charts.comparison_frame import as_comparison
+from labkit.charts.comparison_totals import draw_totals
 from labkit.charts.loads_panel import NO_DATA, UNACKED
+from labkit.charts.target import Target
 from labkit.charts.team_marks import RUNNING, STARTING
 
 TEAM = "workers running"
@@ -131,15 +133,15 @@ def test_the_verdict_shows_the_cost_if_the_teams_differ():
     def headings(runs):
         return [panel.get_title("left").replace("\n", " ") for panel in charts.comparison(runs).axes]
 
-    assert "Worker-seconds" not in headings([steady_run("a", 1), steady_run("b", 2)])
-    assert "Worker-seconds" in headings([steady_run("a", 1), steady_run("b", 1, workers=2)])
+    assert "Cost in worker-seconds" not in headings([steady_run("a", 1), steady_run("b", 2)])
+    assert "Cost in worker-seconds" in headings([steady_run("a", 1), steady_run("b", 1, workers=2)])
     *_, interruptions, costs = charts.comparison([returning(), graceful()]).axes
     assert [text.get_text() for text in interruptions.texts] == ["1", "0"]
     assert [text.get_text() for text in costs.texts] == ["33", "15"]
 
 
-def test_tasks_per_worker_does_not_pass_interrupted_deliveries_off_as_shared_work():
+def test_the_chart_of_deliveries_does_not_pass_interrupted_deliveries_off_as_shared_work():
     run = flapping(2, 3)
-    title = charts.comparison_charts([run])["Tasks per worker"]().title
+    title = draw_totals(as_comparison([run]), "", Target()).title
     interrupted = sum(attempt.how == "crashed" for attempt in run.facts.attempts)
     assert f"{interrupted} of {len(run.facts.attempts)}" in title

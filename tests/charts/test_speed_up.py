@@ -39,8 +39,8 @@ def test_the_charts_of_a_run_are_converted(draw):
 
 def test_the_charts_of_a_comparison_are_converted():
     comparison = Comparison((six_seconds(3600), six_seconds(3600, "b")))
-    verdict, timeline, load, totals = (draw() for draw in charts.comparison_charts(comparison, True).values())
-    for chart in (verdict, timeline, load, totals):
+    verdict, timeline, load, *rest = (draw() for draw in charts.comparison_charts(comparison, True).values())
+    for chart in (verdict, timeline, load, *rest):
         assert "3,600×" in " ".join(words(chart))
     assert words(verdict).count("6.0 h") == words(timeline).count("6.0 h") == 2
     assert ticks(timeline)["6 h"] == ticks(load)["6 h"] == pytest.approx(6)
