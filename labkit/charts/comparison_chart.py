@@ -4,51 +4,60 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from matplotlib.artist import Artist
+from matplotlib.colors import to_rgba
 from matplotlib.lines import Line2D
 
 from labkit.base import checks
 from labkit.base.words import duration, plural
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Size, Style
-from labkit.charts.colours import ALARM, FAINT, GREY, INK, PAPER
+from labkit.charts.colours import ALARM, GREY, INK, NEUTRAL, PALE, PAPER
 from labkit.charts.comparison_columns import (
     DONE,
     MEDIAN,
     NEVER_FINISHED,
-    WORKER,
     Column,
     ColumnEntry,
     columns_of,
 )
 from labkit.charts.comparison_frame import (
     FROM_WORKERS,
+    NAME_WIDTH,
     TWO_LINES,
     ComparedRuns,
     as_comparison,
     framed,
     nothing_to_compare,
+    one_line_footnote,
     row_names,
 )
+from labkit.charts.strategy_lines import run_colors
 from labkit.charts.target import Surface, Target, render
 from labkit.charts.text_metrics import SMALL, fit, shorten, width_of
 from labkit.errors import UsageError
 from labkit.results import verdict_text
+from labkit.results.chance import is_random
+from labkit.results.circumstances import close_rivals, names
 from labkit.results.comparison import Comparison
-from labkit.results.phrases import quoted
+from labkit.results.measures import WORKER_SECONDS
+from labkit.results.phrases import one_line, quoted
 from labkit.results.strategy_result import TIMING_ERROR, Result
+from labkit.results.verdict import Verdict
 
 IdealTimes: TypeAlias = float | Sequence[float | None] | Mapping[str, float]
 
 WINNER = "★"
 BASELINE = "(baseline)"
+TINT = 0.25  # the opacity of a pale bar
 TINY_BAR = 0.04  # of a column's width
 IDEAL_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (3, 1.5)), "linewidth": 2}
 MAX_TALL_ROWS = {
     False: 5,
     True: 4,
 }  # strategies with two lines of text each, in a full-size and a compact chart
+MAX_WRAPPED_ROWS = 8  # strategies for whose long names a full-size chart grows taller
 
 # All in inches
 ROW_HEIGHT = 0.8
@@ -58,6 +67,13 @@ LABEL_LINE = 0.24
 COLUMN_GAP = 0.15
 PANEL_MARGIN = 0.3  # that the layout leaves beside each column, and beside the names
 MIN_BAR_LENGTH = 1.1  # for the longest bar; in a narrower column, the labels go above the bars
+
+
+class Stars(NamedTuple):
+    """The ``results`` that get a star, and what the key says that it means."""
+
+    results: Sequence[Result]
+    meaning: str
 
 
 def comparison(
@@ -70,8 +86,9 @@ def comparison(
 ) -> Chart:
     """Draw strategies side by side, with the verdict as the title.
 
-    Depending on the comparison's focus, the columns show the total time, the waits per class or customer, the tasks
-    that finished out of order, or the lost tasks. Any other measure that decides the verdict gets a column too.
+    Any missing tasks or duplicates come first, followed by the measure that decides the verdict. Depending on the
+    comparison's focus, the columns show the total time, the waits per class or customer, or the tasks that finished out
+    of order. If the teams differ, the last column shows their cost. A star marks each winner.
 
     Args:
         runs: A comparison, a list of runs, or a dictionary of runs by name.
@@ -97,24 +114,59 @@ def _draw(results: Comparison, ideals: list[float | None], target: Target) -> Su
     verdict = verdict_text.text(results.verdict, "reader")
     sentence = f"{verdict} {describe_columns(results, columns)}"
     chart = framed(results, verdict_text.title(results.verdict), sentence, FROM_WORKERS, target)
-    starred = results.winners if len(results.winners) < len(results) else []
+    _note_chance(chart, results.verdict)
+    _note_cost(chart, results.verdict)
+    baseline = results.baseline if len(results) > 1 else None
+    return draw_columns(chart, results, columns, _winners(results.verdict), baseline)
+
+
+def _winners(verdict: Verdict) -> Stars:
+    winners = verdict.winners if len(verdict.winners) < len(verdict.results) else []
+    meaning = "tied for best" if len(winners) > 1 else "best overall"
+    if verdict.teams_differ:
+        meaning += ", ignoring cost"
     # A star would recommend the label.
-    starred = [result for result in starred if not result.facts.conditions.caveats]
-    return draw_columns(chart, results, columns, starred, results.baseline if len(results) > 1 else None)
+    return Stars([result for result in winners if not result.facts.conditions.caveats], meaning)
+
+
+def _note_chance(chart: Chart, verdict: Verdict) -> None:
+    """Warn that another seed may give another result, unless the picture's title does."""
+    if not chart.compact and "may be chance" in chart.title:
+        return
+    rivals = close_rivals(verdict)
+    if rivals and verdict.trade_off is not None:
+        chart.footnote("The trade-off may be chance.", INK)
+    elif rivals:
+        summary = f"The lead over {plural(len(rivals), 'strategy', 'strategies')} may be chance."
+        one_line_footnote(chart, f"The lead over {names(rivals)} may be chance.", summary, INK)
+    elif len(verdict.winners) > 1 and is_random(verdict.winners):
+        chart.footnote("The tie may be chance.", INK)
+
+
+def _note_cost(chart: Chart, verdict: Verdict) -> None:
+    """Say how much more the leading strategy cost than the cheapest, which the verdict's headline leaves out."""
+    if chart.compact or verdict.cheaper_rival is None:
+        return
+    leader, cheapest = verdict.cheaper_rival
+    if lowest := WORKER_SECONDS.value(cheapest):
+        factor = f"{WORKER_SECONDS.value(leader) / lowest:,.1f}"
+        chart.footnote(f"{quoted(leader.name)} cost {factor} times as much as {quoted(cheapest.name)}.", INK)
 
 
 def draw_columns(
     chart: Chart,
     results: Comparison,
     columns: Sequence[Column],
-    starred: Sequence[Result],
+    stars: Stars,
     baseline: Result | None,
 ) -> Chart:
     """Fill a framed chart with a row for each strategy and these columns, and return it."""
-    chart.key(_key(columns))
+    chart.key(_key(columns, stars))
     tall = len(results) <= MAX_TALL_ROWS[chart.compact]
-    names = _marked_names(results, tall, starred, baseline)
-    name_width = max(width_of(line) for name in names for line in name.splitlines() or [""])
+    has_long_names = any(width_of(one_line(result.name)) > NAME_WIDTH for result in results)
+    wraps = tall or (has_long_names and not chart.compact and len(results) <= MAX_WRAPPED_ROWS)
+    labels = _marked_names(results, wraps, stars.results, baseline)
+    name_width = max(width_of(line) for label in labels for line in label.splitlines() or [""])
     room = chart.width - name_width - PANEL_MARGIN * (len(columns) + 1)
     widths, heading_lines = _column_widths(columns, room)
     chart.require_room(sum(_min_width(column, heading_lines) for column in columns) <= room)
@@ -123,8 +175,8 @@ def draw_columns(
         panel.rows([""] * len(results), 1.0)
         # The real heading follows when the panel's width is known; this one reserves its lines.
         panel.head("Wg " * heading_lines, width_of("Wg", bold=True), fontsize=SMALL, linespacing=1.0)
-    panels[0].name_rows(range(len(names)), names, linespacing=1.0)
-    chart.arrange(ROW_HEIGHT * len(results), (TWO_LINES if tall else MIN_ROW_HEIGHT) * len(results))
+    panels[0].name_rows(range(len(labels)), labels, linespacing=1.0)
+    chart.arrange(ROW_HEIGHT * len(results), (TWO_LINES if wraps else MIN_ROW_HEIGHT) * len(results))
     rooms = [_bar_room(panel, column) for panel, column in zip(panels, columns, strict=True)]
     labels_above = tall and (min(rooms) < MIN_BAR_LENGTH or any(column.shared for column in columns))
     if labels_above:
@@ -132,9 +184,10 @@ def draw_columns(
     shared_room = min(
         (room for room, column in zip(rooms, columns, strict=True) if column.shared), default=0.0
     )
+    colors = run_colors([result.run for result in results])
     for panel, column, room in zip(panels, columns, rooms, strict=True):
         _write_heading(panel, column.heading, heading_lines)
-        _draw_column(panel, column, shared_room if column.shared else room, labels_above)
+        _draw_column(panel, column, colors, shared_room if column.shared else room, labels_above)
     return chart
 
 
@@ -179,8 +232,9 @@ def _styles(columns: Sequence[Column]) -> list[Style]:
     return [style for style in dict.fromkeys(styles) if style.label]
 
 
-def _key(columns: Sequence[Column]) -> list[Style | Artist]:
-    entries: list[Style | Artist] = [style for style in _styles(columns) if style is not DONE]
+def _key(columns: Sequence[Column], stars: Stars) -> list[Style | Artist]:
+    entries: list[Style | Artist] = [Style(stars.meaning, INK, marker="*")] if stars.results else []
+    entries += [style for style in _styles(columns) if style is not DONE]
     ideals = {duration(entry.ideal) for column in columns for entry in column.entries if entry.ideal}
     if ideals:
         label = f"ideal: {min(ideals)} (calculated)" if len(ideals) == 1 else "ideal (calculated)"
@@ -189,18 +243,18 @@ def _key(columns: Sequence[Column]) -> list[Style | Artist]:
 
 
 def _marked_names(
-    results: Comparison, tall: bool, starred: Sequence[Result], baseline: Result | None
+    results: Comparison, wraps: bool, starred: Sequence[Result], baseline: Result | None
 ) -> list[str]:
     """Return the strategies' names, with their stars and with the baseline marked."""
-    names = []
-    for name, result in zip(row_names(results, TWO_LINES if tall else MIN_ROW_HEIGHT), results, strict=True):
+    labels = []
+    for name, result in zip(row_names(results, TWO_LINES if wraps else MIN_ROW_HEIGHT), results, strict=True):
         if result.is_among(starred):
             name = f"{WINNER} {name}"
         if result is baseline:
-            has_free_line = tall and "\n" not in name
+            has_free_line = wraps and "\n" not in name
             name += f"\n{BASELINE}" if has_free_line else f" {BASELINE}"
-        names.append(name)
-    return names
+        labels.append(name)
+    return labels
 
 
 def _column_widths(columns: Sequence[Column], room: float) -> tuple[list[float], int]:
@@ -244,7 +298,7 @@ def _write_heading(panel: Panel, heading: str, max_lines: int) -> None:
 
 
 def _label_width(entry: ColumnEntry) -> float:
-    note = NOTE_GAP + width_of(entry.note) if entry.note else 0.0
+    note = NOTE_GAP + width_of(entry.note, bold=entry.best_note) if entry.note else 0.0
     return width_of(entry.label, bold=entry.best or entry.alarm) + note
 
 
@@ -254,7 +308,9 @@ def _bar_room(panel: Panel, column: Column) -> float:
     return panel.inches[0] - labels - LABEL_GAP
 
 
-def _draw_column(panel: Panel, column: Column, room: float, labels_above: bool) -> None:
+def _draw_column(
+    panel: Panel, column: Column, colors: Sequence[str], room: float, labels_above: bool
+) -> None:
     """Draw a column whose longest bar takes ``room`` inches."""
     width, height = panel.inches
     row_height = height / len(column.entries)
@@ -266,8 +322,8 @@ def _draw_column(panel: Panel, column: Column, room: float, labels_above: bool) 
     thickness = min(0.66, 0.88 - text_height)
     for row, entry in enumerate(column.entries):
         middle = row + text_height / 2
-        end = _draw_bars(panel, entry, middle, thickness, scale)
-        if labels_above and end <= TINY_BAR * limit and not entry.never_finished and not entry.per_worker:
+        end = _draw_bars(panel, entry, middle, thickness, colors[row])
+        if labels_above and end <= TINY_BAR * limit and not entry.never_finished:
             # Without a visible bar below it, a raised label would seem to belong to the previous row.
             _write_label(panel, entry, end, middle)
         elif labels_above:
@@ -276,27 +332,28 @@ def _draw_column(panel: Panel, column: Column, room: float, labels_above: bool) 
             _write_label(panel, entry, end, middle)
 
 
-def _draw_bars(panel: Panel, entry: ColumnEntry, middle: float, thickness: float, scale: float) -> float:
+def _draw_bars(panel: Panel, entry: ColumnEntry, middle: float, thickness: float, color: str) -> float:
     """Draw an entry's bars, and return where its label may start."""
     if entry.never_finished:
         panel.barh(middle, panel.get_xlim()[1], thickness, **{**NEVER_FINISHED.patch_style(), "linewidth": 0})
         return 0.0
     for length, style in entry.bars:
         if length:
-            panel.barh(
-                middle, length, thickness, **{**style.patch_style(), "linewidth": 1 if style.edge else 0}
-            )
-    if entry.per_worker:
-        step = thickness / len(entry.per_worker)
-        tops = [middle - thickness / 2 + step * number for number in range(len(entry.per_worker))]
-        panel.barh(tops, scale, step * 0.8, align="edge", facecolor=FAINT, linewidth=0)
-        panel.barh(tops, entry.per_worker, step * 0.8, align="edge", facecolor=WORKER.colour, linewidth=0)
-        return scale
+            panel.barh(middle, length, thickness, **_bar_style(style, color))
     if entry.ideal:
         edges = [middle - thickness / 2, middle + thickness / 2]
         panel.plot([entry.ideal] * 2, edges, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
         panel.plot([entry.ideal] * 2, edges, zorder=4, **IDEAL_LINE)
     return max([entry.ideal or 0.0, *(length for length, _ in entry.bars)])
+
+
+def _bar_style(style: Style, color: str) -> dict[str, Any]:
+    """Return how to paint a bar. Unless it stands for a state of tasks, it has the strategy's ``color``."""
+    if style.colour == NEUTRAL:
+        return {"facecolor": color, "linewidth": 0}
+    if style.colour == PALE:
+        return {"facecolor": to_rgba(color, TINT), "edgecolor": color, "linewidth": 1}
+    return {**style.patch_style(), "linewidth": 1 if style.edge else 0}
 
 
 def _write_label(panel: Panel, entry: ColumnEntry, x: float, y: float) -> None:
@@ -312,4 +369,5 @@ def _write_label(panel: Panel, entry: ColumnEntry, x: float, y: float) -> None:
     )
     if entry.note:
         right = LABEL_GAP + width_of(entry.label, bold=bold) + NOTE_GAP
-        panel.write(x, y, entry.note, right=right, color=GREY)
+        emphasis: dict[str, Any] = {"color": INK, "weight": "bold"} if entry.best_note else {"color": GREY}
+        panel.write(x, y, entry.note, right=right, **emphasis)

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 from typing import Literal, NamedTuple
 
-from labkit.base.words import natural
 from labkit.charts import colours
 from labkit.charts.chart import Style
 from labkit.charts.chart_input import value_range
 from labkit.charts.colours import FAINT, NEUTRAL, PALE, PAPER, SHADE, TROUBLE
 from labkit.ledger.evidence import Evidence
+from labkit.results.chance import clear_lead, is_random
 from labkit.results.cost import scaler_interruptions
 from labkit.results.focus import Group
 from labkit.results.measures import (
@@ -28,14 +29,17 @@ from labkit.results.measures import (
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict
 
+# A bar takes its strategy's color in place of NEUTRAL, and a tint of that color in place of PALE.
+MEASURE = Style("", NEUTRAL)
 MEDIAN = Style("median", NEUTRAL)
 P95 = Style("95th percentile", PALE, edge=NEUTRAL)
-TIME = Style("", NEUTRAL)
-SECONDARY_TIME = Style("", SHADE)
+LEAST_BUSY = Style("least busy", NEUTRAL)
+BUSIEST = Style("busiest", PALE, edge=NEUTRAL)
+FEWEST_TASKS = Style("fewest tasks", NEUTRAL)
+MOST_TASKS = Style("most tasks", PALE, edge=NEUTRAL)
 OVERTAKEN = Style("", TROUBLE)
 TWICE = Style("", TROUBLE)
 INTERRUPTED = Style("", TROUBLE)
-WORKER = Style("", NEUTRAL)
 DONE = Style("done", colours.DONE)
 LOST = Style("lost", TROUBLE, "xx")
 STRANDED = Style("stranded", PAPER, "//", TROUBLE)
@@ -54,7 +58,7 @@ class ColumnEntry(NamedTuple):
     note: str = ""  # in gray, after the label
     best: bool = False
     alarm: bool = False
-    per_worker: Sequence[float] = ()  # a thin bar for each worker
+    best_note: bool = False  # the note has the value that decides, and it is among the best
     ideal: float | None = None
     never_finished: bool = False  # its bar runs to the edge, so that it can't pass for a short time
 
@@ -68,6 +72,7 @@ class Column:
     weight: float = 1.0
     min_scale: float = 0.0  # a value that must fit even if no bar reaches it
     shared: bool = False  # all such columns have one scale, so that their bars can be compared
+    measures: Sequence[Measure] = ()  # those whose values it shows
 
     @property
     def scale(self) -> float:
@@ -75,75 +80,114 @@ class Column:
         values = [self.min_scale]
         for entry in self.entries:
             values += [length for length, _ in entry.bars]
-            values += [*entry.per_worker, entry.ideal or 0.0]
+            values.append(entry.ideal or 0.0)
         return max(values)
+
+    def shows(self, measure: Measure) -> bool:
+        """Return True if the column has this measure's values."""
+        return any(shown.noun == measure.noun for shown in self.measures)
 
 
 def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]:
-    """Return the columns from left to right: missing tasks, duplicates, what the ranking rests on, and details.
+    """Return the columns from left to right: any missing tasks or duplicates, the measure that decides, and the rest.
 
     If the teams differ, a column with their cost follows, because a time alone would favor the largest team.
     """
-    costs = [_times(verdict, WORKER_SECONDS, SECONDARY_TIME, 0.8)] if verdict.teams_differ else []
-    return [*_columns(verdict, ideals, MAX_COLUMNS - len(costs)), *costs]
-
-
-def _columns(verdict: Verdict, ideals: Sequence[float | None], max_columns: int) -> list[Column]:
-    results = verdict.results
-    leading = _safety_columns(verdict)
-    decisive = _decisive_measures(verdict)
-    tie_breakers = [_times(verdict, measure, TIME) for measure in verdict.tie_breakers if measure in decisive]
-    total_time = _times(verdict, TOTAL_TIME, SECONDARY_TIME, weight=0.7)
-    if verdict.shedding is not None:
-        return [*leading, _times(verdict, verdict.shedding.gain, TIME), total_time]
-    if verdict.groups:
-        room = max_columns - len([*leading, total_time, *tie_breakers])
-        return [*leading, *_group_columns(verdict, room), total_time, *tie_breakers]
-    if verdict.focus == "order":
-        columns = [*leading, _out_of_order(verdict), total_time, *tie_breakers]
-        return [*columns, _tasks_per_worker(results)] if len(columns) < max_columns else columns
-    if verdict.focus == "finish":
-        timings = [
-            _times(verdict, measure, TIME) for measure in verdict.measures if measure.quantity == "finish"
-        ]
-        return [*leading, *timings, total_time, *tie_breakers]
-    has_room = len(leading) + len(tie_breakers) + 1 < max_columns
-    timings = [
-        _times(verdict, measure, TIME, 1.3)
-        for measure in verdict.measures
-        if measure not in (DUPLICATES, TOTAL_TIME) and (has_room or measure in decisive)
-    ]
-    weight = 1.0 if leading or timings or tie_breakers else 2.0
-    columns = [*leading, _times(verdict, TOTAL_TIME, TIME, weight, ideals), *timings, *tie_breakers]
-    if len(columns) >= max_columns:
-        return columns
-    # A worker whose task is thrown away counts as busy, so its share would look good.
-    if any(result.facts.once(scaler_interruptions) for result in results):
-        return [*columns, _interruptions(results)]
-    return [*columns, _busy(results)]
+    costs = [_cost(verdict)] if verdict.teams_differ else []
+    trouble = _trouble_columns(verdict)
+    room = MAX_COLUMNS - len(costs) - len(trouble)
+    reassurance = _reassuring_columns(verdict)
+    measured = _measure_columns(verdict, ideals, room)
+    if headline := _headline_measure(verdict):
+        measured.sort(key=lambda column: not column.shows(headline))
+    details = [*reassurance, *_detail_columns(verdict)]
+    # A headline may say that nothing was lost.
+    min_details = 1 if reassurance and not trouble else 0
+    return [*trouble, *measured, *details[: max(min_details, room - len(measured))], *costs]
 
 
 def wait_columns(verdict: Verdict) -> list[Column]:
     """Return the 95th-percentile wait and the longest wait of all tasks."""
-    return [_times(verdict, WAIT_95, TIME), _times(verdict, LONGEST_WAIT, SECONDARY_TIME)]
+    return [_times(verdict, WAIT_95), _times(verdict, LONGEST_WAIT)]
 
 
-def _safety_columns(verdict: Verdict) -> list[Column]:
-    """Return the columns for missing tasks and for duplicates, in the order in which the verdict names them."""
+def _trouble_columns(verdict: Verdict) -> list[Column]:
+    """Return a column for missing tasks and one for duplicates, if there were any."""
+    columns = [_outcomes(verdict.results)] if verdict.incomplete else []
+    if any(result.done_twice for result in verdict.results):
+        columns.append(_duplicates(verdict))
+    return columns
+
+
+def _reassuring_columns(verdict: Verdict) -> list[Column]:
+    """Return the columns that show that no task went missing or was done twice, if that was the question."""
+    if verdict.focus != "safety":
+        return []
+    columns = [] if verdict.incomplete else [_outcomes(verdict.results)]
+    if not any(result.done_twice for result in verdict.results):
+        columns.append(_duplicates(verdict))
+    return columns
+
+
+def _measure_columns(verdict: Verdict, ideals: Sequence[float | None], room: int) -> list[Column]:
+    """Return the columns of the measures that rank the strategies. Only those that decide may exceed the ``room``."""
+    decisive = _decisive_measures(verdict)
+    tie_breakers = [_times(verdict, measure) for measure in verdict.tie_breakers if measure in decisive]
+    total_time = _times(verdict, TOTAL_TIME, 0.7)
+    if verdict.shedding is not None:
+        return [_times(verdict, verdict.shedding.gain), total_time]
+    if verdict.groups:
+        return [*_group_columns(verdict, room - 1 - len(tie_breakers)), total_time, *tie_breakers]
+    if verdict.focus == "order":
+        return [_out_of_order(verdict), total_time, *tie_breakers]
+    others = [measure for measure in verdict.measures if measure not in (DUPLICATES, TOTAL_TIME)]
+    if verdict.focus == "finish":
+        return [*(_times(verdict, measure) for measure in others), total_time, *tie_breakers]
+    # Even if it doesn't decide, a headline about duplicates mentions a large gap in a measure.
+    has_room = len(tie_breakers) + 1 < room or not verdict.incomplete
+    timings = [_times(verdict, measure, 1.3) for measure in others if has_room or measure in decisive]
+    weight = 1.0 if timings or tie_breakers or verdict.focus == "safety" else 2.0
+    return [_times(verdict, TOTAL_TIME, weight, ideals), *timings, *tie_breakers]
+
+
+def _detail_columns(verdict: Verdict) -> list[Column]:
+    """Return a column about how the workers were used, unless the comparison is about something else."""
     results = verdict.results
-    duplicates = [_duplicates(verdict)] if DUPLICATES in verdict.measures else []
-    if not verdict.incomplete and any(result.done_twice for result in results):
-        return [*duplicates, _outcomes(results)] if verdict.focus == "safety" else duplicates
-    return [_outcomes(results), *duplicates] if verdict.incomplete or verdict.focus == "safety" else []
+    if verdict.shedding is not None or verdict.groups or verdict.focus == "finish":
+        return []
+    if verdict.focus == "order":
+        return [_tasks_per_worker(results)]
+    # A worker whose task is thrown away counts as busy, so its share would look good.
+    if any(result.facts.once(scaler_interruptions) for result in results):
+        return [_interruptions(results)]
+    return [_busy(results)]
+
+
+def _headline_measure(verdict: Verdict) -> Measure | None:
+    """Return the measure that the verdict names first when it ranks the strategies, or None if it names none."""
+    if verdict.doubt is not None:
+        return verdict.doubt.measure
+    ranked = verdict.baseline_first(verdict.complete)
+    if verdict.trade_off is not None:
+        leader, _, gain, _ = verdict.trade_off
+        lead = verdict.advantage(leader, ranked[0]) if gain.breaks_ties else None
+        return lead if lead and not lead.breaks_ties else gain
+    losers = [result for result in ranked if not result.is_among(verdict.winners)]
+    for loser, winner in product(losers, verdict.baseline_first(verdict.winners)):
+        if measure := verdict.advantage(winner, loser):
+            clear = clear_lead(winner, loser, verdict.measures) if is_random([winner, loser]) else None
+            return clear or measure
+    # If tasks arrive over time, their waits say more about a tie than the total time does.
+    return next((measure for measure in verdict.measures if measure not in (DUPLICATES, TOTAL_TIME)), None)
 
 
 def _decisive_measures(verdict: Verdict) -> list[Measure | None]:
     """Return the measures that the verdict rests on, or that its doubt is about."""
-    if verdict.doubt is not None:
-        return [verdict.doubt.measure]
+    measures = [_headline_measure(verdict)]
     if verdict.trade_off is not None:
-        return [verdict.trade_off.gain, verdict.trade_off.cost]
-    return [verdict.advantage(winner, other) for winner in verdict.winners for other in verdict.complete]
+        return [*measures, verdict.trade_off.gain, verdict.trade_off.cost]
+    pairs = product(verdict.winners, verdict.complete)
+    return [*measures, *(verdict.advantage(winner, other) for winner, other in pairs)]
 
 
 def _is_best(verdict: Verdict, measure: Measure, result: Result) -> bool:
@@ -173,19 +217,23 @@ def _length(result: Result, seconds: float) -> float:
 
 
 def _times(
-    verdict: Verdict, measure: Measure, style: Style, weight: float = 1.0, ideals: Sequence[float | None] = ()
+    verdict: Verdict, measure: Measure, weight: float = 1.0, ideals: Sequence[float | None] = ()
 ) -> Column:
     entries = []
     for result, ideal in zip(verdict.results, ideals or [None] * len(verdict.results), strict=True):
         entry = _without_value(measure, result) or ColumnEntry(
             measure.text(result),
-            [(_length(result, measure.value(result)), style)],
+            [(_length(result, measure.value(result)), MEASURE)],
             note="" if result.complete else f"({result.done:,} tasks)",
             best=_is_best(verdict, measure, result),
             ideal=ideal and _length(result, ideal),
         )
         entries.append(entry)
-    return Column(measure.heading, entries, weight)
+    return Column(measure.heading, entries, weight, measures=[measure])
+
+
+def _cost(verdict: Verdict) -> Column:
+    return replace(_times(verdict, WORKER_SECONDS, 0.9), heading="Cost in worker-seconds")
 
 
 def _group_columns(verdict: Verdict, room: int) -> list[Column]:
@@ -203,17 +251,21 @@ def _group_columns(verdict: Verdict, room: int) -> list[Column]:
 def _percentiles(verdict: Verdict, group: Group, quantity: Literal["wait", "finish"]) -> Column:
     median = task_measure("median", quantity, group)
     p95 = task_measure("p95", quantity, group)
+    headline = _headline_measure(verdict)
+    p95_decides = headline is not None and headline.noun == p95.noun
     entries = []
     for result in verdict.results:
         entry = _without_value(median, result) or ColumnEntry(
             median.text(result),
             [(_length(result, p95.value(result)), P95), (_length(result, median.value(result)), MEDIAN)],
             f"/ {p95.text(result)}",
-            _is_best(verdict, median, result),
+            best=not p95_decides and _is_best(verdict, median, result),
+            best_note=p95_decides and _is_best(verdict, p95, result),
         )
         entries.append(entry)
     heading = "Wait" if quantity == "wait" else "Time to finish"
-    return Column(f"{heading}: {group.name.removeprefix('the ')}", entries, 1.15, shared=True)
+    whose = group.name.removeprefix("the ")
+    return Column(f"{heading}: {whose}", entries, 1.15, shared=True, measures=[median, p95])
 
 
 def _out_of_order(verdict: Verdict) -> Column:
@@ -226,7 +278,7 @@ def _out_of_order(verdict: Verdict) -> Column:
             _is_best(verdict, OUT_OF_ORDER, result),
         )
         entries.append(entry)
-    return Column(OUT_OF_ORDER.heading, entries, 0.8)
+    return Column(OUT_OF_ORDER.heading, entries, 0.8, measures=[OUT_OF_ORDER])
 
 
 def _outcomes(results: Sequence[Result]) -> Column:
@@ -284,10 +336,18 @@ def _done_word(results: Sequence[Result]) -> str:
 def _tasks_per_worker(results: Sequence[Result]) -> Column:
     entries = []
     for result in results:
-        by_worker = result.tasks_per_worker
-        counts = [by_worker[name] for name in sorted(by_worker, key=natural)]
-        entries.append(ColumnEntry(value_range(counts) if counts else "none", per_worker=counts))
+        counts = list(result.tasks_per_worker.values())
+        entries.append(
+            _range_of_workers(counts, ",", FEWEST_TASKS, MOST_TASKS) if counts else ColumnEntry("none")
+        )
     return Column("Tasks per worker", entries, 0.95)
+
+
+def _range_of_workers(values: Sequence[float], form: str, low: Style, high: Style) -> ColumnEntry:
+    """Return a bar up to the lowest value, which continues as a pale bar up to the highest."""
+    if f"{min(values):{form}}" == f"{max(values):{form}}":
+        return ColumnEntry(value_range(values, form), [(max(values), MEASURE)])
+    return ColumnEntry(value_range(values, form), [(max(values), high), (min(values), low)])
 
 
 def _interruptions(results: Sequence[Result]) -> Column:
@@ -305,8 +365,8 @@ def _busy(results: Sequence[Result]) -> Column:
         seen = [name for name in facts.busy_shares if facts.evidence[name] is not Evidence.DELIVERIES]
         holding = holding or any(facts.evidence[name] is Evidence.ANSWERS for name in seen)
         if seen:
-            shares = [facts.busy_shares[name] for name in sorted(seen, key=natural)]
-            entries.append(ColumnEntry(value_range(shares, ".0%"), per_worker=shares))
+            shares = [facts.busy_shares[name] for name in seen]
+            entries.append(_range_of_workers(shares, ".0%", LEAST_BUSY, BUSIEST))
         else:
             entries.append(ColumnEntry(UNKNOWN))
     had_absences = any(fault.kind in ABSENCES for result in results for fault in result.facts.faults)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import TypeAlias
@@ -137,7 +138,7 @@ def row_names(comparison: Comparison, row_height: float) -> list[str]:
 def wrapped_names(names: Sequence[str], *widths: float, bold: bool = False) -> list[str]:
     """Wrap the names into two lines of the first width that holds them all, or else shorten them to the last."""
     for width in widths:
-        wrapped = [fit(name, width, bold=bold) for name in names]
+        wrapped = [_name_lines(name, width, bold) for name in names]
         if all(
             len(lines) <= 2 and " ".join(lines) == name for lines, name in zip(wrapped, names, strict=True)
         ):
@@ -145,6 +146,17 @@ def wrapped_names(names: Sequence[str], *widths: float, bold: bool = False) -> l
     width = widths[-1]
     shortened = []
     for name, distinct in zip(names, names_in(names, 0.88 * width), strict=True):
-        lines = fit(name, width, bold=bold)
+        lines = _name_lines(name, width, bold)
         shortened.append("\n".join(lines) if len(lines) <= 2 and " ".join(lines) == name else distinct)
     return shortened
+
+
+def _name_lines(name: str, width: float, bold: bool) -> list[str]:
+    """Wrap a name, if possible after a comma, so that a setting such as "2 workers" stays together."""
+    lines = fit(name, width, bold=bold)
+    if len(lines) == 2:
+        for comma in reversed(list(re.finditer(", ", name))):
+            halves = [name[: comma.start() + 1], name[comma.end() :]]
+            if all(width_of(half, bold=bold) <= width for half in halves):
+                return halves
+    return lines

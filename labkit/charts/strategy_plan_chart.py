@@ -8,10 +8,10 @@ from typing import Any, Protocol, runtime_checkable
 
 from labkit.base.words import plural
 from labkit.charts.chart import Chart
-from labkit.charts.comparison_chart import describe_columns, draw_columns
+from labkit.charts.comparison_chart import Stars, describe_columns, draw_columns
 from labkit.charts.comparison_columns import (
     MAX_COLUMNS,
-    WORKER,
+    MEASURE,
     Column,
     ColumnEntry,
     columns_of,
@@ -53,7 +53,8 @@ def strategy_plan(result: PlannedStrategies) -> Chart:
         columns = [_fewest_workers(result), *waits[: MAX_COLUMNS - 1]]
     sentence = f"{result.text} {describe_columns(comparison, columns)}"
     chart = framed(comparison, result.title.replace("`", "'"), sentence, FROM_MODEL, Target())
-    return draw_columns(chart, comparison, columns, starred=[result.recommended.result], baseline=None)
+    stars = Stars([result.recommended.result], "recommended")
+    return draw_columns(chart, comparison, columns, stars, baseline=None)
 
 
 def _fewest_workers(result: PlannedStrategies) -> Column:
@@ -66,6 +67,6 @@ def _fewest_workers(result: PlannedStrategies) -> Column:
             continue
         pools = f"({fewest.slots:,} slots)" if fewest.slots > fewest.workers else ""
         entries.append(
-            ColumnEntry(f"{fewest.workers:,}", [(fewest.slots, WORKER)], pools, fewest.slots == least)
+            ColumnEntry(f"{fewest.workers:,}", [(fewest.slots, MEASURE)], pools, fewest.slots == least)
         )
     return Column(f"Workers for {result.target.text}", entries)
