@@ -11,24 +11,25 @@ from labkit.charts.comparison_frame import ComparedRuns, as_comparison
 from labkit.charts.comparison_timeline import comparison_timeline
 from labkit.charts.comparison_totals import comparison_totals
 from labkit.charts.loads_chart import loads
+from labkit.charts.waits_chart import waits
 
 
 def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str, Callable[[], Chart]]:
-    """Return the four charts of a comparison as functions, so that you draw only the ones you need.
+    """Return the five charts of a comparison as functions, so that you draw only the ones you need.
 
-    "Verdict" shows the deciding measures with a star for each winner, and "Timeline" shows every task and fault. The
-    other two charts come from the management API, which lags, so "Worker load" needs a run of at least five seconds.
-    With ``loads=False``, they show totals from the workers' own records.
+    "Verdict" shows the deciding measures with a star for each winner, and "Timeline" shows every task and fault.
+    "Tasks per worker" shows how many tasks each worker finished, and "Waits" how long tasks waited to be started.
+    "Worker load" comes from the management API, which lags, so it needs a run of at least five seconds. For a shorter
+    run, or with ``loads=False``, it shows the deliveries to each worker instead.
 
     Args:
         results: A comparison, or a list or dictionary of runs.
-        compact: If True, the charts have no title, and up to four strategies fit into 840 by 300 CSS pixels. "Worker
-            load" grows taller if long names would leave its axes less than half of the chart, or if a
-            strategy has a scaler.
+        compact: If True, the charts have no title, and are 840 CSS pixels wide. Up to four strategies usually fit into
+            a height of 300 pixels. A chart grows taller for large teams, long names, long captions or a scaler.
 
     Returns:
-        A dictionary with the keys "Verdict", "Timeline", "Worker load" and "Tasks per worker". Call a value to draw
-        that chart, as in ``comparison_charts(results)["Timeline"]()``. A simulated comparison has no "Worker
+        A dictionary with the keys "Verdict", "Timeline", "Worker load", "Tasks per worker" and "Waits". Call a value to
+        draw that chart, as in ``comparison_charts(results)["Timeline"]()``. A simulated comparison has no "Worker
         load", because that chart shows what the management API reported.
 
     Raises:
@@ -40,6 +41,7 @@ def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str,
         "Timeline": partial(comparison_timeline, compared, compact=compact),
         "Worker load": partial(loads, compared, compact=compact),
         "Tasks per worker": partial(comparison_totals, compared, compact=compact),
+        "Waits": partial(waits, compared, compact=compact),
     }
     if compared.simulated:
         del drawings["Worker load"]

@@ -15,8 +15,10 @@ CHART_FILES = {
     "Timeline": "timeline",
     "Worker load": "worker-load",
     "Tasks per worker": "tasks-per-worker",
+    "Waits": "waits",
 }
 BROKER_CHART = "Worker load"  # shows what RabbitMQ counted, so a simulation doesn't have it
+TOTALS_CHART = "Tasks per worker"  # is only saved, because a playground has these numbers in its table
 CHART_FORMATS = ("png", "svg")
 
 

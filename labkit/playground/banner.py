@@ -10,11 +10,11 @@ from labkit.compare import SCENARIOS, Comparison, ComparisonPlan
 from labkit.playground.form import Form
 from labkit.playground.playground import STOPPED, Playground
 from labkit.playground.settings import Settings
-from labkit.playground.workload import Workload
 from labkit.results import verdict_text
 from labkit.results.circumstances import about_text
 
 OWN_QUESTION = "Which strategy handles this workload best?"
+SETUP_ARGUMENTS = {"workers", "speeds", "latency", "faults"}
 
 
 class Banner(NamedTuple):
@@ -33,7 +33,7 @@ class Banner(NamedTuple):
 
 def for_settings(form: Form) -> Banner:
     """Return the question and the workload that the controls are set to, or what is wrong with them."""
-    headline = _question(Workload(form.workload, {}, "", ""))
+    headline = _question(form.workload, form.settings)
     if (offer := form.offer) is not None:
         return Banner(headline, offer.description, offer.note, offer.settings is None, offer.shortage)
     if form.settings is None or form.plan is None:
@@ -51,7 +51,8 @@ def for_results(playground: Playground) -> Banner:
     """Return the question while the comparison runs, and then its verdict."""
     race = playground.race
     results = playground.results
-    question = _question(playground.last_settings.source) if playground.last_settings else OWN_QUESTION
+    settings = playground.last_settings
+    question = _question(settings.workload, settings) if settings else OWN_QUESTION
     if playground.running and race is None:
         return Banner(question, playground.message)
     if playground.running and race is not None:
@@ -74,8 +75,14 @@ def verdict_details(results: Comparison) -> str:
     return verdict_text.text(results.verdict, "playground").removeprefix(f"{results.headline}.").lstrip()
 
 
-def _question(workload: Workload) -> str:
-    return workload.scenario.question if workload.scenario else OWN_QUESTION
+def _question(workload: str, settings: Settings | None) -> str:
+    """Return a scenario's question, unless it may be about workers, latency or faults that have been changed."""
+    scenario = SCENARIOS.get(workload)
+    if scenario is None:
+        return OWN_QUESTION
+    if settings is not None and settings.arguments().keys() & SETUP_ARGUMENTS:
+        return OWN_QUESTION
+    return scenario.question
 
 
 def _workload(settings: Settings, plan: ComparisonPlan) -> str:

@@ -9,16 +9,19 @@ from typing import NamedTuple
 from labkit import charts
 from labkit.base.log import logger
 from labkit.compare import Comparison
+from labkit.compare.saving import TOTALS_CHART
 
 MEDIA_TYPES = {"png": "image/png", "svg": "image/svg+xml"}
 MAX_FILE_STEM = 80  # characters
+POINTS_PER_INCH = 72
 
 
 class Drawing(NamedTuple):
-    """A chart as HTML, and its title, which states the finding."""
+    """A chart as HTML, its title, which states the finding, and its height in multiples of its font size."""
 
     markup: str
     finding: str
+    height: float = 0.0
 
 
 class Download(NamedTuple):
@@ -36,7 +39,7 @@ class ChartGallery:
         self.results = results
         self.drawn: dict[str, Drawing] = {}
         self._compact = charts.comparison_charts(results, compact=True)
-        self.titles = list(self._compact)
+        self.titles = [title for title in self._compact if title != TOTALS_CHART]
 
     def draw(self, title: str) -> None:
         """Draw a chart for the page, unless it is ready. This takes a moment."""
@@ -44,7 +47,8 @@ class ChartGallery:
             return
         try:
             chart = self._compact[title]()
-            self.drawn[title] = Drawing(chart._repr_mimebundle_()["text/html"], chart.title)
+            height = chart.get_figheight() * POINTS_PER_INCH / chart.look.size
+            self.drawn[title] = Drawing(chart._repr_mimebundle_()["text/html"], chart.title, height)
         except Exception as error:  # the other charts are still worth showing
             logger.debug("Could not draw the chart %r", title, exc_info=True)
             self.drawn[title] = Drawing(f"<p>This chart couldn't be drawn: {html.escape(str(error))}</p>", "")

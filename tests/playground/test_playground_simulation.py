@@ -63,7 +63,7 @@ def test_a_long_file_is_simulated_in_its_own_time_and_shown_like_a_race(page):
     assert "about 11 workers" in banner and "<b>jobs.csv" in banner
     results = simulate(page)
     assert [result.makespan for result in results] == pytest.approx([51 * 600] * 2, abs=1)
-    assert texts(page, ".lkp-toolbar [role=tab]") == ["Verdict", "Timeline", "Tasks per worker", "Table"]
+    assert texts(page, ".lkp-toolbar [role=tab]") == ["Verdict", "Timeline", "Waits", "Table"]
     assert texts(page, ".lkp-headline")[0].startswith("Simulated") and not page.is_outdated
     enter(page, "speeds", "11")
     assert page.is_outdated and "too few" not in page.form.offer.shortage

@@ -18,6 +18,7 @@ from typing import NamedTuple
 from labkit import charts, live
 from labkit.charts.colours import darkened
 from labkit.compare import Strategy
+from labkit.compare.saving import TOTALS_CHART
 from labkit.results import verdict_text
 from labkit.results.comparison_table import Row
 from labkit.site.playground.markup import render
@@ -110,6 +111,8 @@ def _write_charts(recording: Recording, recordings: Path) -> Iterator[ChartFiles
     """Save each chart of the scenario's own strategies: an image for each theme, and the files to download."""
     comparison = recording.comparison(recording.scenario.strategies)
     for title, draw in charts.comparison_charts(comparison).items():
+        if title == TOTALS_CHART:
+            continue
         chart = draw()
         stem = re.sub(r"[^a-z0-9]+", "-", title.lower()).strip("-")
         name = f"{recording.scenario.name}/{stem}"

@@ -1,0 +1,78 @@
+"""The chart of tasks per worker has the table's numbers, and the load chart's stand-in has deliveries."""
+
+from dataclasses import replace
+
+import pytest
+from matplotlib.colors import to_hex
+from support.chart_text import text_problems, words
+from support.generated_comparisons import SIZES, generated
+from support.simulated_runs import simulated, workload
+from support.totals_picture import bar_heights, bar_rows
+
+from labkit import charts
+from labkit.base.words import natural
+from labkit.charts.strategy_lines import run_colors
+from labkit.loads import Loads
+from labkit.results.comparison import Comparison
+
+pytestmark = pytest.mark.quick
+
+
+def tasks_per_worker(comparison, compact=False):
+    return charts.comparison_charts(comparison, compact)["Tasks per worker"]()
+
+
+def fastest_first(result, counts):
+    speeds = result.facts.conditions.speeds
+    return [counts[name] for name in sorted(counts, key=lambda name: (-speeds[name], natural(name)))]
+
+
+def dealt(name, *counts, **options):
+    """Return a result in which the workers finished these numbers of tasks."""
+    owners = [worker for worker, count in enumerate(counts) for _ in range(count)]
+    tasks = workload(*[1.0] * len(owners))
+    return simulated(name, tasks, len(counts), assign=lambda index, task: owners[index], **options)
+
+
+@pytest.mark.parametrize(("strategies", "workers"), SIZES)
+def test_the_chart_is_readable_and_has_the_tables_counts_in_each_strategys_color(strategies, workers):
+    comparison = generated(strategies * workers, strategies, workers)
+    assert text_problems(tasks_per_worker(comparison, compact=True)) == []
+    chart = tasks_per_worker(comparison)
+    assert text_problems(chart) == []
+    assert bar_heights(chart) == [fastest_first(result, result.tasks_per_worker) for result in comparison]
+    assert [sum(row) for row in bar_heights(chart)] == list(comparison.to_dataframe()["done"])
+    assert [to_hex(bars.get_facecolor()[0]) for bars in bar_rows(chart)] == run_colors(comparison.runs)
+
+
+def test_after_a_crash_finished_tasks_and_deliveries_have_different_charts():
+    candidates = (generated(seed, 2, 4) for seed in range(50))
+    crash = next(comparison for comparison in candidates if any(result.redelivered for result in comparison))
+    finished = tasks_per_worker(crash)
+    assert sum(len(line.get_xdata()) for line in finished.axes[0].lines if line.get_marker() == "X") == 2
+    unsampled = tuple(replace(result, run=replace(result.run, loads=Loads())) for result in crash)
+    delivered = charts.loads(Comparison(unsampled))
+    expected = [fastest_first(result, result.facts.deliveries_per_worker) for result in crash]
+    assert bar_heights(delivered) == expected != bar_heights(finished)
+    assert "Deliveries" in delivered.axes[0].get_title("left")
+    assert "Source: the workers' own records" in " ".join(words(delivered))
+
+
+@pytest.mark.parametrize(
+    ("counts", "speeds", "parts"),
+    [
+        ((4, 4, 4), None, ["every strategy"]),
+        ((12, 0, 0), None, ["“b”", "all 12"]),
+        ((6, 6, 0, 0), None, ["“b”", "2 of 4"]),
+        ((9, 3), None, ["“a”", "“b”", "3 times"]),
+        ((7, 5), None, ["40%"]),
+        ((5, 5, 2), [2, 2, 1], ["fastest", "2.5 times"]),
+    ],
+)
+def test_the_title_has_the_numbers_of_the_most_uneven_strategy(counts, speeds, parts):
+    options = {"speeds": speeds, "about": {"speeds": {}}} if speeds else {}
+    for number, speed in enumerate(speeds or (), start=1):
+        options["about"]["speeds"][f"worker-{number}"] = speed
+    even = dealt("a", *[12 // len(counts)] * len(counts), **options)
+    title = tasks_per_worker(Comparison((even, dealt("b", *counts, **options)))).title
+    assert all(part in title for part in parts), title
