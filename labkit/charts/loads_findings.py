@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labkit.base.words import called, listed, plural
+from labkit.base.words import called, duration, listed, plural
 from labkit.charts import loads_peaks
-from labkit.charts.chart_input import ChartInput, run_names
+from labkit.charts.chart_input import ChartInput
+from labkit.charts.loads_run import RunLoads
 from labkit.charts.loads_text import incomplete_counters, interruption, is_unknown
 from labkit.charts.time_scale import TimeScale
 from labkit.ledger.notices import NoticeKind
@@ -14,7 +15,7 @@ from labkit.loads import patterns, total
 from labkit.loads.curve import Curve, Peak
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import uneven_load
-from labkit.results import cost, scaling_causes
+from labkit.results import scaling_causes
 from labkit.results.explanation import scaler_causes
 from labkit.results.phrases import capitalized
 
@@ -98,72 +99,38 @@ def _all_poll(run: ChartInput) -> bool:
     return bool(polling) and polling.issuperset(run.facts.workers)
 
 
-def finding(run: ChartInput, series: LoadSeries) -> str:
+def finding(loads: RunLoads) -> str:
     """Return the most telling thing that the numbers prove, as a title."""
+    run = loads.run
+    series = loads.series
     if run.facts.scaling is not None:
-        return capitalized(_scaler_mistake(run) or scaler_causes.team_size(run.facts))
+        return capitalized(scaler_mistake(run) or scaler_causes.team_size(run.facts))
     if not series.workers:
         return _no_workers(series)
+    if clause := unseen_load(loads):
+        return clause
     # Unlike the curves, these two findings rest on the totals.
     if _has_totals(run) and (title := _automatic_acks(run, series)):
         return title
     if not interruption(run) and (title := _redelivery(run, series)):
         return title
-    return (
-        _backlog_in_queue(run, series)
-        or _uneven_load(run, series)
-        or _own_backlog(series)
-        or _highest_load(run, series)
-    )
+    return _backlog_in_queue(loads) or _uneven_load(loads) or _own_backlog(series) or _highest_load(loads)
 
 
-def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
-    """Return a title that compares the highest load of a single worker in each run."""
-    names = [f"“{name}”" for name in run_names(runs)]
-    if title := _teams(runs, names):
-        return title
-    is_whole = all(course.queues for course in series)
-    peaks = map(_peak_load if is_whole else _held_peak, runs, series)
-    visible = []
-    hidden = []
-    for name, run, peak in zip(names, runs, peaks, strict=True):
-        if _auto_ack_workers(run):
-            hidden.append(name)
-        else:
-            visible.append((name, peak))
-    # A title that names two runs makes no claim about the others.
-    if not hidden or len({peak.at_least for _, peak in visible} - {0}) > 1:
-        return loads_peaks.of_runs(visible, is_whole)
-    if not visible:
-        return "The API can't see the load of workers that use auto_ack"
-    where = f"with {hidden[0]}" if len(hidden) == 1 else f"in {len(hidden)} of the {len(runs)} runs"
-    return f"The API can't see the load {where}, because of auto_ack"
-
-
-def _teams(runs: Sequence[ChartInput], names: Sequence[str]) -> str:
-    """Return a title about the workers of several runs, or "" if none of the runs had a scaler."""
-    if all(run.facts.scaling is None for run in runs):
-        return ""
-    named = zip(runs, names, strict=True)
-    for run, name in sorted(named, key=lambda pair: -len(pair[0].history.scaler_kills)):
-        if mistake := _scaler_mistake(run):
-            return f"With {name}, {mistake}"
-    peaks = [run.facts.once(cost.peak_workers) for run in runs]
-    if min(peaks) == max(peaks):
-        return f"{'Both runs' if len(runs) == 2 else 'All runs'} peaked at {plural(peaks[0], 'worker')}"
-    fewest = names[peaks.index(min(peaks))]
-    most = names[peaks.index(max(peaks))]
-    return f"Peak workers: {min(peaks):,} with {fewest} and {max(peaks):,} with {most}"
-
-
-def _scaler_mistake(run: ChartInput) -> str:
+def scaler_mistake(run: ChartInput) -> str:
     """Return what the run's scaler got wrong, as a clause; "" if nothing stands out."""
     return scaler_causes.kills(run.facts) or scaling_causes.mistake(run.facts)
 
 
-def _auto_ack_workers(run: ChartInput) -> list[str]:
-    """Return the workers whose tasks RabbitMQ forgot as soon as it had delivered them."""
-    return [name for name, load in run.loads.final.items() if load.automatic]
+def unseen_load(loads: RunLoads) -> str:
+    """Return what the workers really held while the API reported nothing, as a clause, or "" if that is unknown."""
+    peaks = {name: loads.held_peak(name) for name in loads.really_held}
+    if not peaks or loads.series.worker_peak or not is_drawable(loads.series):
+        return ""
+    tasks = plural(max(peaks.values()), "task")
+    if len(peaks) > 1 and len(set(peaks.values())) == 1:
+        return f"RabbitMQ reported 0 while {_names(loads.run, list(peaks))} held up to {tasks} each"
+    return f"RabbitMQ reported 0 while {called(max(peaks, key=lambda name: peaks[name]))} held up to {tasks}"
 
 
 def acks_early(run: ChartInput) -> bool:
@@ -171,22 +138,19 @@ def acks_early(run: ChartInput) -> bool:
     return any(setup.acks_before_work for setup in run.facts.conditions.team)
 
 
-def _held_peak(run: ChartInput, series: LoadSeries) -> Peak:
-    """Return the most tasks that one worker held. The API can't see the ones that are already acknowledged."""
-    peak = series.real_worker_peak
-    return Peak(peak.at_least) if acks_early(run) or total(run.loads.final.values()).automatic else peak
+def peak_load(loads: RunLoads) -> Peak:
+    """Return the highest load of one worker."""
+    peak = loads.series.real_worker_peak
+    # The API can't see tasks that are already acknowledged, and nothing limits an own queue between two reports.
+    if acks_early(loads.run) or loads.automatic or loads.series.own:
+        return Peak(max(peak.at_least, loads.peak))
+    return peak
 
 
-def _peak_load(run: ChartInput, series: LoadSeries) -> Peak:
-    """Return the highest load of one worker. Nothing limits what its own queue held between two reports."""
-    held = _held_peak(run, series)
-    if not series.own:
-        return held
-    return Peak(max(held.at_least, *(series.load_of(name).peak for name in series.own)))
-
-
-def description(run: ChartInput, series: LoadSeries) -> str:
+def description(loads: RunLoads) -> str:
     """Return every curve in words, for readers who cannot see the picture."""
+    run = loads.run
+    series = loads.series
     queues = {f"queue “{called(name)}”": curve for name, curve in series.shared.items()}
     if len(series.queues) == len(queues) == 1:
         queues = {"queue": series.shared[series.queues[0].name]}
@@ -202,8 +166,12 @@ def description(run: ChartInput, series: LoadSeries) -> str:
         if name in series.own:
             queue = f"{holder}'s own queue"
             sentences.append(_in_words(run, series.own[name], queue, queue, "ready message"))
+        if peak := loads.held_peak(name):
+            sentences.append(
+                f"The lab's record shows that {holder} really held up to {plural(peak, 'task')}."
+            )
     if run.facts.scaling is not None:
-        clauses = [scaler_causes.team_size(run.facts), _scaler_mistake(run)]
+        clauses = [scaler_causes.team_size(run.facts), scaler_mistake(run)]
         sentences[:0] = [f"{capitalized(clause)}." for clause in clauses if clause]
     if not series.workers:
         sentences.append("There is no data for any worker.")
@@ -264,10 +232,11 @@ def _names(run: ChartInput, workers: Sequence[str]) -> str:
     return listed([called(name) for name in run.in_order(workers)])
 
 
-def _backlog_in_queue(run: ChartInput, series: LoadSeries) -> str:
+def _backlog_in_queue(loads: RunLoads) -> str:
+    series = loads.series
     if not patterns.backlog_stayed_in_queue(series):
         return ""
-    peak = _peak_load(run, series)
+    peak = peak_load(loads)
     place = f"The backlog stayed in the {'shared ' * bool(series.own)}queue{'s' * (len(series.shared) > 1)}"
     if not peak.is_exact:
         longest = max(curve.peak for curve in series.shared.values())
@@ -283,16 +252,25 @@ def _own_backlog(series: LoadSeries) -> str:
     return f"{title}, own queue included" if worker in series.own else title
 
 
-def _uneven_load(run: ChartInput, series: LoadSeries) -> str:
-    uneven = uneven_load(series)
+def _uneven_load(loads: RunLoads) -> str:
     # A worker that acknowledges first still has a task when the API says that it has none.
-    return f"For {uneven.clause('tasks')}" if uneven.is_lasting and not acks_early(run) else ""
+    if acks_early(loads.run) or loads.automatic:
+        return ""
+    if early := patterns.early_finish(loads.series):
+        seconds = early.seconds * loads.facts.conditions.speed_up
+        return (
+            f"{called(early.first)} ran out of tasks about {duration(round(seconds) or seconds)}"
+            f" before {called(early.last)}"
+        )
+    uneven = uneven_load(loads.series)
+    return uneven.summary() if uneven.is_lasting else ""
 
 
-def _highest_load(run: ChartInput, series: LoadSeries) -> str:
-    if hidden := _auto_ack_workers(run):
-        return f"The API can't see the load of {_names(run, hidden)}, because of auto_ack"
-    peak = _peak_load(run, series)
+def _highest_load(loads: RunLoads) -> str:
+    series = loads.series
+    if loads.automatic:
+        return f"The API can't see the load of {_names(loads.run, loads.automatic)}, because of auto_ack"
+    peak = peak_load(loads)
     if peak.at_least and not series.worker_peak:
         return "No task was held long enough for the API to show it"
     if not peak.at_least or len(series.workers) > 1:

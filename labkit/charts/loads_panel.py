@@ -11,9 +11,21 @@ from matplotlib.transforms import ScaledTranslation
 
 from labkit.charts import colours
 from labkit.charts.chart import Style
-from labkit.charts.chart_input import ChartInput
-from labkit.charts.colours import ALARM, COAL, GREY, INK, LIGHT_BLUE, OCHRE, PAPER, SHADE, SKY
+from labkit.charts.colours import ALARM, COAL, DEEP_ORANGE, GREY, INK, OCHRE, PAPER, SKY
+from labkit.charts.loads_content import Content
 from labkit.charts.loads_findings import acks_early
+from labkit.charts.loads_marks import (
+    BRIEF,
+    NO_DATA,
+    OUTLINE,
+    READY,
+    REALLY_HELD,
+    Shape,
+    mark_crosses,
+    mark_end,
+    outlines,
+)
+from labkit.charts.loads_run import RunLoads, steps_until, until
 from labkit.charts.loads_scale import Band, Scale
 from labkit.charts.loads_team import Team, spaced
 from labkit.charts.loads_text import count_prefix
@@ -23,83 +35,62 @@ from labkit.charts.text_metrics import width_of
 from labkit.charts.timeline_styles import CROSS
 from labkit.loads.curve import Period, Step, merged
 from labkit.loads.rows import Row
-from labkit.loads.series import LoadSeries
 
 UNACKED = Style("unacknowledged", colours.UNACKNOWLEDGED, edge=OCHRE)
 OWN = Style("ready in its own queue", SKY, edge=colours.READY)
-READY = Style("ready", LIGHT_BLUE, edge=colours.READY)
-NO_DATA = Style("no data", "none", "///", edge=SHADE)
-BRIEF = Style("brief tasks between reports", "none", "....", edge=OCHRE)
 INTERRUPTED = Style("interrupted", colours.TROUBLE, marker=CROSS["marker"])
 CROSS_SIZE = 0.8  # lines of text
 CROSS_DISTANCE = 1.2  # times their size, so that the load shows between them
 TEXT_GAP = 0.06
 BRIEF_HEIGHT = 0.06
-OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
+HELD_OUTLINE = 2.0  # points
+ZERO_LINE = 4.0  # points; the API's zero has to stand out below an outline
 MIN_THICKNESS = 0.03  # of any load above zero, so that 1 doesn't look like 0
 MIN_NUMBERED_STEP = 0.2  # narrower steps get a number only at the peak
 MIN_NUMBERED_PANEL = 3.0  # and so do narrower panels
-MIN_EXPLAINED = 0.3  # seconds; a shorter period is too narrow to show its dots
-
-_Shape = list[tuple[float, float]]
-
-
-def styles_in(rows: Sequence[Row]) -> list[Style]:
-    """Return the styles that a legend has to explain for these rows."""
-    is_used = {
-        UNACKED: any(row.held for row in rows),
-        OWN: any(curve.peak for row in rows if row.held for curve in row.ready),
-        READY: any(row.total.peak for row in rows if not row.held),
-        BRIEF: any(end - start >= MIN_EXPLAINED for row in rows for start, end in row.brief),
-        NO_DATA: any(row.gaps or not row.total.times for row in rows if row.held or row.ready),
-    }
-    if is_used[OWN]:
-        del is_used[READY]  # one entry explains blue, and the queues' rows have names
-    return [style for style in is_used if is_used[style]]
 
 
 class LoadPanel:
-    """Axes with a ``scale`` for their rows and a time axis on which ``seconds`` take up ``width``."""
+    """Axes for the run with this ``index``, with a ``scale`` for their rows and a time axis of this ``width``."""
 
     def __init__(
-        self, axes: Axes, scale: Scale, seconds: float, width: float, look: Look, team: Team | None = None
+        self, axes: Axes, content: Content, index: int, scale: Scale, width: float, look: Look
     ) -> None:
         self._axes = axes
+        self._content = content
+        self._index = index
+        self._run = content.runs[index]
+        self._rows = content.rows(index)
+        self._stop = content.stops[index]
+        self._seconds = content.seconds
+        self._team = content.teams[index] if content.teams else None
         self._scale = scale
-        self._seconds = seconds
         self._look = look
-        self._team = team
-        self._seconds_per_inch = seconds / width
+        self._seconds_per_inch = content.seconds / width
         self._is_wide = width >= MIN_NUMBERED_PANEL
         self._labeled: dict[Band, list[Period]] = {band: [] for band in scale.all_bands}
 
-    def draw(self, run: ChartInput, series: LoadSeries, rows: Sequence[Row]) -> None:
+    def draw(self) -> None:
         """Draw the rows, with whichever labels have room."""
-        # If the API stopped responding, the last sample isn't the end of the run.
-        end = series.duration if series.duration and not run.loads.problem else self._seconds
-        shapes: dict[Style, list[_Shape]] = {
-            NO_DATA: [],
-            BRIEF: [],
-            READY: [],
-            OWN: [],
-            UNACKED: [],
-        }
+        stop = self._stop
+        shapes: dict[Style, list[Shape]] = {NO_DATA: [], BRIEF: [], READY: [], OWN: [], UNACKED: []}
         baselines = []
-        for row, band in zip(rows, self._scale.bands, strict=True):
-            if not row.held and not row.ready:
-                self._remark(band, (0, end), self._words_for_missing(row), style="italic")
-                continue
-            gaps = [*row.gaps, (series.duration, end)] if end > series.duration else row.gaps
+        for row, band in zip(self._rows, self._scale.bands, strict=True):
+            gaps = self._content.gaps(self._index, row)
             shapes[NO_DATA] += self._boxes(band, gaps, band.height - TEXT_GAP)
-            shapes[BRIEF] += self._boxes(band, row.brief, BRIEF_HEIGHT)
+            if not row.held and not row.ready:
+                self._remark(band, (0, stop), [] if gaps else self._words_for_missing(row), style="italic")
+                continue
+            shapes[BRIEF] += self._boxes(band, until(row.brief, stop), BRIEF_HEIGHT)
             shapes[UNACKED] += self._areas(band, row.unacknowledged.steps)
             if any(curve.peak for curve in row.ready):
                 shapes[OWN if row.held else READY] += self._areas(band, row.total.steps)
-            baselines += [self._level(band.base, step.start, step.end) for step in row.complete.steps]
-            self._label_row(run, series, row, band)
+            known = steps_until(row.complete.steps, stop)
+            baselines += [self._level(band.base, step.start, step.end) for step in known]
+            self._label_row(row, band)
         levels = {*self._scale.ticks(self._look.line), *(band.base for band in self._scale.all_bands)}
         self._add_lines(
-            [self._level(height, 0, end) for height in levels], linewidth=0.7, alpha=0.2, zorder=2
+            [self._level(height, 0, stop) for height in levels], linewidth=0.7, alpha=0.2, zorder=2
         )
         self._add_lines(baselines, linewidth=0.8, zorder=0.9)
         for style, polygons in shapes.items():
@@ -107,13 +98,23 @@ class LoadPanel:
             if polygons:
                 areas = PolyCollection(polygons, label=style.label, clip_on=False, **outline)
                 self._axes.add_collection(areas, autolim=False)
+        for row, band in zip(self._rows, self._scale.bands, strict=True):
+            if row.kind == "worker" and row.name in self._run.really_held:
+                self._outline_held(row, band)
         if self._team is not None:
-            self._draw_team(self._team, rows)
-        if self._remark(self._scale.all_bands[0], (end, self._seconds), ["run ended", ""], at=end):
-            top = self._scale.height / self._scale.unit
-            self._add_lines([[(end, 0), (end, top)]], linestyle=":", linewidth=1.2, zorder=0.7)
+            self._draw_team(self._team, self._rows)
+        if end := self._content.ends[self._index]:
+            mark_end(self._axes, end, stop)
 
-    def label_y_axis(self, names: Sequence[str]) -> None:
+    def _outline_held(self, row: Row, band: Band) -> None:
+        """Outline what a worker with automatic acknowledgement really held, above the API's zero."""
+        shapes = self._areas(band, self._run.really_held[row.name])
+        self._add_lines(shapes, colors=INK, linewidth=HELD_OUTLINE, label=REALLY_HELD.label, zorder=2.2)
+        zeros = [step for step in steps_until(row.complete.steps, self._stop) if not step.value]
+        lines = [self._level(band.base, step.start, step.end) for step in zeros]
+        self._add_lines(lines, colors=UNACKED.colour, linewidth=ZERO_LINE, zorder=2.1)
+
+    def label_y_axis(self, names: Sequence[str], numbers_width: float) -> None:
         """Number the y-axis, and name each row to the left of the numbers."""
         scale = self._scale
         ticks = scale.ticks(self._look.line)
@@ -121,7 +122,7 @@ class LoadPanel:
         gray = self._look.color(GREY)
         muted = self._look.tight_text_style(color=gray)
         self._axes.tick_params(axis="y", length=3, pad=2, color=gray)
-        self._axes.tick_params(axis="y", which="minor", length=0, pad=72 * numbers_width(scale, self._look))
+        self._axes.tick_params(axis="y", which="minor", length=0, pad=72 * numbers_width)
         self._axes.set_yticks([height / scale.unit for height in ticks], numbers, **muted)
         middles = [
             band.base + max(band.top * band.unit, (name.count("\n") + 1) * self._look.line) / 2
@@ -133,10 +134,10 @@ class LoadPanel:
         spines = [[(0.0, self._y(band, 0)), (0.0, self._y(band, band.top))] for band in scale.all_bands]
         self._add_lines(spines, linewidth=1, zorder=2)
 
-    def write_totals(self, rows: Sequence[Row], totals: Mapping[str, list[str]]) -> None:
+    def write_totals(self, totals: Mapping[str, list[str]]) -> None:
         """Write the workers' totals to the right of their rows."""
         place = self._axes.transData + ScaledTranslation(2 * TEXT_GAP, 0, self._axes.figure.dpi_scale_trans)
-        for row, band in zip(rows, self._scale.bands, strict=True):
+        for row, band in zip(self._rows, self._scale.bands, strict=True):
             if row.kind == "worker" and row.name in totals:
                 style = self._look.tight_text_style(va="bottom", transform=place, linespacing=1.15)
                 self._axes.text(self._seconds, self._y(band, 0), "\n".join(totals[row.name]), **style)
@@ -148,11 +149,13 @@ class LoadPanel:
         top = self._scale.all_bands[0]
         shapes = {STARTING: self._areas(top, team.sizes), RUNNING: self._areas(top, team.connected)}
         for row, band in zip(rows, self._scale.bands, strict=True):
+            if row.kind == "queue":
+                continue
             # The ground fills its row, so that its height can't be mistaken for a load.
             height = band.height - TEXT_GAP
-            shapes[STARTING] += self._boxes(band, team.starting(row.workers), height)
-            shapes[RUNNING] += self._boxes(band, team.running(row.workers), height)
-            self._mark_interruptions(band, [time for name, time in team.interruptions if name in row.workers])
+            shapes[STARTING] += self._boxes(band, team.starting(row.name), height)
+            shapes[RUNNING] += self._boxes(band, team.running(row.name), height)
+            self._mark_interruptions(band, [time for name, time in team.interruptions if name == row.name])
         for style, polygons in shapes.items():
             look: dict[str, Any] = {
                 "facecolor": style.colour,
@@ -166,21 +169,8 @@ class LoadPanel:
     def _mark_interruptions(self, band: Band, times: Iterable[float]) -> None:
         size = CROSS_SIZE * self._look.line
         shown = spaced(times, CROSS_DISTANCE * size * self._seconds_per_inch)
-        if shown:
-            heights = [
-                (band.base + min(band.height - TEXT_GAP, 2 * self._look.line) / 2) / self._scale.unit
-            ] * len(shown)
-            look = {"markersize": 72 * size / self._look.zoom, "markeredgewidth": OUTLINE, **CROSS}
-            self._axes.plot(
-                shown,
-                heights,
-                label=INTERRUPTED.label,
-                zorder=3,
-                clip_on=False,
-                scalex=False,
-                scaley=False,
-                **look,
-            )
+        height = (band.base + min(band.height - TEXT_GAP, 2 * self._look.line) / 2) / self._scale.unit
+        mark_crosses(self._axes, [(time, height) for time in shown], size, self._look)
 
     def _label_team(self, team: Team, band: Band) -> None:
         """Write the peak inside its longest stretch, or else above it, if there is room."""
@@ -195,51 +185,46 @@ class LoadPanel:
 
     def _words_for_missing(self, row: Row) -> list[str]:
         """Return what to write in a row for which this run has no curve."""
-        if self._team is None or not self._team.is_scaled or not row.workers:
+        if self._team is None or not self._team.is_scaled or row.kind == "queue":
             return ["n/a"]
-        return [] if self._team.starting(row.workers) else ["not started", "n/a"]
+        return [] if self._team.starting(row.name) else ["not started", "n/a"]
 
     # --- shapes ------------------------------------------------------------------------------
 
     def _y(self, band: Band, messages: int) -> float:
         return (band.base + messages * band.unit) / self._scale.unit
 
-    def _level(self, height: float, start: float, end: float) -> _Shape:
+    def _level(self, height: float, start: float, end: float) -> Shape:
         return [(start, height / self._scale.unit), (end, height / self._scale.unit)]
 
-    def _boxes(self, band: Band, periods: Iterable[Period], height: float) -> list[_Shape]:
+    def _boxes(self, band: Band, periods: Iterable[Period], height: float) -> list[Shape]:
         return [
             self._level(band.base, start, end) + self._level(band.base + height, end, start)
             for start, end in periods
         ]
 
-    def _areas(self, band: Band, steps: Iterable[Step]) -> list[_Shape]:
+    def _areas(self, band: Band, steps: Iterable[Step]) -> list[Shape]:
         """Return a polygon for each stretch of steps above zero."""
-        base = self._y(band, 0)
-        areas: list[_Shape] = []
-        for start, end, value in (step for step in steps if step.value):
-            if areas and areas[-1][-1][0] == start:
-                areas[-1].pop()
-            else:
-                areas.append([(start, base)])
-            top = max(self._y(band, value), base + MIN_THICKNESS / self._scale.unit)
-            areas[-1] += [(start, top), (end, top), (end, base)]
-        return areas
+        unit = band.unit / self._scale.unit
+        return outlines(steps, self._y(band, 0), unit, MIN_THICKNESS / self._scale.unit)
 
-    def _add_lines(self, lines: Sequence[_Shape], **style: Any) -> None:
-        collection = LineCollection(lines, colors=GREY, clip_on=False, **style)
+    def _add_lines(self, lines: Sequence[Shape], **style: Any) -> None:
+        collection = LineCollection(lines, clip_on=False, **{"colors": GREY, **style})
         self._axes.add_collection(collection, autolim=False)
 
     # --- labels ------------------------------------------------------------------------------
 
-    def _label_row(self, run: ChartInput, series: LoadSeries, row: Row, band: Band) -> None:
+    def _label_row(self, row: Row, band: Band) -> None:
         """Write the row's labels, the most important first."""
         if row.kind == "worker":
-            self._label_absence(series, row, band)
-        zero = _words_for_zero(run, series, row)
-        if row.scattered_pauses and not acks_early(run) and self._label_pauses(row, band):
-            zero = []
-        steps = sorted(row.certain_steps, key=lambda step: step.start - step.end)
+            self._label_absence(row, band)
+            if row.name in self._run.really_held:
+                self._label_held(row, band)
+                return
+        zero = _words_for_zero(self._run, row)
+        # The line at the end of the run mustn't cross a label.
+        end = self._content.ends[self._index] or self._stop
+        steps = sorted(steps_until(row.certain_steps, end), key=lambda step: step.start - step.end)
         peak = next((step for step in steps if 0 < step.value == row.total.peak), None)
         # Without a number on the peak, a lower one would be mistaken for it.
         has_numbers = peak is not None and self._number(row, band, peak) and self._is_wide
@@ -251,30 +236,40 @@ class LoadPanel:
             elif has_numbers:
                 self._number(row, band, step)
         # A label would hide the marks of a worker that comes and goes.
-        for gap in row.gaps if self._team is None else ():
+        for gap in until(row.gaps, self._stop) if self._team is None else ():
             if not any(step.value and step.start < gap[1] and gap[0] < step.end for step in row.total.steps):
                 self._remark(band, gap, [NO_DATA.label], bbox=self._backdrop())
 
-    def _label_pauses(self, row: Row, band: Band) -> bool:
-        """Write above the curve for how much of the time it is zero. False if there is no room."""
-        peak = row.total.peak * band.unit
-        if band.height - peak < 0.99 * self._look.line:
-            return False
-        share = f"{row.scattered_pauses:.0%}"
-        options = [f"no load reported {share} of the time", f"no load {share}", f"{share} at 0"]
-        lift = peak - 0.1 * self._look.line
-        period = (0, self._seconds + self._length(""))  # its margins may stick out
-        return self._remark(band, period, options, at=0, lift=lift, bbox=self._backdrop(), zorder=0.8)
+    def _label_held(self, row: Row, band: Band) -> None:
+        """Say what the API reported, and number the steps of the outline above it."""
+        steps = [step for step in self._run.really_held[row.name] if step.value]
+        line = self._look.line
+        tall = merged((step.start, step.end) for step in steps if step.value * band.unit >= 1.3 * line)
+        zeros = [step for step in row.complete.steps if not step.value]
+        rooms = [(max(start, step.start), min(end, step.end)) for start, end in tall for step in zeros]
+        if rooms:
+            room = max(rooms, key=lambda period: period[1] - period[0])
+            options = ["RabbitMQ reports 0", "API: 0"]
+            self._remark(band, room, options, lift=0.1 * line, color=DEEP_ORANGE, weight="bold")
+        for start, end, count in steps:
+            height = count * band.unit
+            if self._length(f"{count:,}") <= end - start and height >= 2.3 * line:
+                style = self._look.tight_text_style(ha="center", va="center_baseline", in_layout=False)
+                top = (band.base + height - 0.6 * line) / self._scale.unit
+                self._axes.text((start + end) / 2, top, f"{count:,}", **style)
 
-    def _label_absence(self, series: LoadSeries, row: Row, band: Band) -> None:
+    def _label_absence(self, row: Row, band: Band) -> None:
+        series = self._run.series
         (curve,) = row.held
         self._remark(band, (0, curve.begins_at), ["not connected", "absent"], style="italic")
         if curve.gone_at is None:
             return
         options = ["✕ disconnected", "✕ gone", "✕"]
+        held = self._run.really_held.get(row.name)
+        gone_at = max(curve.gone_at, held[-1].end) if held else curve.gone_at
         if series.handover and (requeued := series.handover.requeued.get(row.name)):
             options[:0] = [f"✕ disconnected, {requeued:,} requeued", f"✕ gone, {requeued:,} requeued"]
-        start = min(curve.gone_at, self._seconds - 1.01 * self._length("✕", bold=True))
+        start = min(gone_at, self._seconds - 1.01 * self._length("✕", bold=True))
         stranded = band.unit * max((step.value for step in row.total.steps if step.end > start), default=0)
         # The words go on top of whatever is stranded in its queue, or inside it.
         is_inside = stranded >= 0.75 * self._look.line
@@ -336,21 +331,14 @@ class LoadPanel:
             self._axes.text(time, (band.base + height) / self._scale.unit, text, **style)
 
 
-def numbers_width(scale: Scale, look: Look) -> float:
-    """Return the width that the y-axis takes without the names."""
-    return width_of(f"{max(band.top for band in scale.all_bands):,}", look.size) + 3 * TEXT_GAP
-
-
-def _words_for_zero(run: ChartInput, series: LoadSeries, row: Row) -> list[str]:
+def _words_for_zero(loads: RunLoads, row: Row) -> list[str]:
     """Return what a zero means in this row, the longest wording first. The API can't prove that a worker is idle."""
     if row.kind == "queue":
         return ["empty", "0"]
-    finals = run.loads.final
-    if row.kind == "others" and any(load.automatic for load in finals.values()):
-        return ["auto-ack"]
-    if (load := finals.get(row.name)) and load.automatic:
+    run = loads.run
+    if (load := run.loads.final.get(row.name)) and load.automatic:
         count = f"{count_prefix(run, load)}{load.automatic:,}"
         return [f"auto-ack: {count} delivered", f"auto-ack: {count}", "auto-ack", "auto"]
     if acks_early(run):
         return ["0 (acks before work)", "acks early", "0"]
-    return ["no load", "0"] if series.queues else ["0 unacked", "0"]
+    return ["no load", "0"] if loads.series.queues else ["0 unacked", "0"]

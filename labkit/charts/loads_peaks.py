@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from labkit.base.words import plural
-from labkit.loads.curve import Peak, highest
+from labkit.loads.curve import Peak
 
 NOTHING_HELD = "RabbitMQ never reported a worker holding a task"
 
@@ -40,20 +38,3 @@ def of_workers(peak: Peak, is_whole: bool, where: str = "") -> str:
         tasks = plural(peak.at_least, "task" if is_whole else "unacknowledged task")
         return f"No worker held more than {tasks} at a time{where}"
     return f"The highest load on one worker{where} was {in_range(peak) if is_whole else amount(peak, 'task')}"
-
-
-def of_runs(peaks: Sequence[tuple[str, Peak]], is_whole: bool) -> str:
-    """Return a title that compares the highest load of a worker in several runs, whose names are in quotation marks.
-
-    A run in which no worker is known to have held anything has no say.
-    """
-    known = [(name, peak) for name, peak in peaks if peak.at_least]
-    overall = highest(peak for _, peak in peaks)
-    if len({peak.at_least for _, peak in known}) < 2:
-        is_all = len(known) == len(peaks) and overall.is_exact
-        where = (" in either run" if len(peaks) == 2 else " in any run") if is_all else ""
-        return of_workers(overall if is_all else Peak(overall.at_least), is_whole, where)
-    high = max(known, key=lambda pair: pair[1].at_least)
-    low = min(known, key=lambda pair: (pair[1].at_least, not pair[1].is_exact))
-    first, second = (f"{label(peak)} with {name}" for name, peak in sorted([high, low], key=known.index))
-    return f"Peak {'load' if is_whole else 'unacknowledged'}: {first} and {second}"

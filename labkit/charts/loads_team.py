@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from itertools import pairwise
 
 from labkit.charts.chart_input import ChartInput
@@ -46,14 +46,14 @@ class Team:
         offset = run.facts.start - history.zero
         self.interruptions = [(attempt.worker, attempt.ended + offset) for attempt in attempts]
 
-    def running(self, workers: Sequence[str]) -> list[Period]:
-        """Return when at least one of these workers had started, and hadn't left yet."""
-        own = (stint for stint in self._stints if stint.worker in workers)
+    def running(self, worker: str) -> list[Period]:
+        """Return when this worker had started, and hadn't left yet."""
+        own = (stint for stint in self._stints if stint.worker == worker)
         return self._clipped((stint.connected, stint.left) for stint in own)
 
-    def starting(self, workers: Sequence[str]) -> list[Period]:
-        """Return when at least one of these workers was starting."""
-        own = (stint for stint in self._stints if stint.worker in workers)
+    def starting(self, worker: str) -> list[Period]:
+        """Return when this worker was starting."""
+        own = (stint for stint in self._stints if stint.worker == worker)
         return self._clipped((stint.requested, stint.connected) for stint in own)
 
     def _clipped(self, periods: Iterable[Period]) -> list[Period]:

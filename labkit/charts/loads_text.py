@@ -112,7 +112,10 @@ def title(run: ChartInput) -> str:
         clauses = [f"{called(first.worker)} received {plural(first.delivered, *noun)}"]
         clauses += [f"{called(load.worker)} received {_or_none(load.delivered)}" for load in rest]
         return listed(clauses)
-    return f"{len(rows):,} workers received {min(counts):,} to {max(counts):,} {noun[1]} each"
+    busiest = [called(load.worker) for load in rows if load.delivered == max(counts)]
+    if len(busiest) == 1:
+        return f"{busiest[0]} received the most {noun[1]}: {max(counts):,} of {sum(counts):,}"
+    return f"{len(busiest):,} of {len(rows):,} workers received the most {noun[1]}: {max(counts):,} each"
 
 
 def _or_none(count: int) -> str:

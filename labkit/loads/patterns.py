@@ -2,8 +2,23 @@
 
 from __future__ import annotations
 
-from labkit.loads.curve import summed
+from collections.abc import Mapping
+from typing import Literal, NamedTuple
+
+from labkit.loads.curve import periods, summed
 from labkit.loads.series import LoadSeries
+
+MIN_MAJORITY = 2.0  # how many times as many tasks must wait in one place for the backlog to be there
+MIN_BACKLOG = 0.5  # tasks that must be waiting on average
+MIN_HEAD_START = 0.25  # of the run
+
+
+class EarlyFinish(NamedTuple):
+    """The ``first`` worker ran out of tasks this many ``seconds`` before the ``last`` one."""
+
+    first: str
+    last: str
+    seconds: float
 
 
 def backlog_stayed_in_queue(series: LoadSeries) -> bool:
@@ -24,3 +39,57 @@ def backlog_stayed_in_queue(series: LoadSeries) -> bool:
             waiting += seconds if ready else 0.0
     # For a moment, the queue may still report tasks that the workers have taken.
     return waiting > series.lag.gauges and waiting >= working / 2
+
+
+def backlog_place(series: LoadSeries, slots: Mapping[str, int]) -> Literal["queue", "workers", ""]:
+    """Return where most of the waiting tasks were, or "" if that's unclear. A worker has 1 slot unless it's listed."""
+    if not series.queues:
+        return ""
+    queued = sum(curve.area for curve in series.shared.values())
+    piled = 0.0
+    for name in series.workers:
+        for start, end, load in series.load_of(name).steps:
+            piled += (end - start) * max(load - slots.get(name, 1), 0)
+    if max(queued, piled) <= MIN_BACKLOG * series.duration:
+        return ""
+    if queued >= MIN_MAJORITY * piled:
+        return "queue"
+    return "workers" if piled >= MIN_MAJORITY * queued else ""
+
+
+def mean_gap(series: LoadSeries) -> float | None:
+    """Return the mean difference between the highest and the lowest load; None if two were never known together."""
+    curves = [series.load_of(name) for name in series.workers]
+    gap_seconds = 0.0
+    seconds = 0.0
+    for index, (start, end) in enumerate(periods(series.times)):
+        loads = [load for curve in curves if (load := curve.values[index]) is not None]
+        if len(loads) > 1 and any(loads):
+            gap_seconds += (end - start) * (max(loads) - min(loads))
+            seconds += end - start
+    return gap_seconds / seconds if seconds else None
+
+
+def early_finish(series: LoadSeries) -> EarlyFinish | None:
+    """Return the worker that was the first to run out of tasks for good, if the last one still had several then."""
+    curves = {name: series.load_of(name) for name, held in series.workers.items() if held.gone_at is None}
+    emptied = {}
+    for name, curve in curves.items():
+        # A zero at the very end shows that the worker was still there.
+        if curve.peak and curve.values[-1] is not None:
+            ends = [step.end for step in curve.steps if step.value]
+            emptied[name] = max(ends + [end for _, end in series.workers[name].brief])
+    if len(emptied) < 2:
+        return None
+    first = min(emptied, key=lambda name: emptied[name])
+    last = max(emptied, key=lambda name: emptied[name])
+    seconds = emptied[last] - emptied[first]
+    remaining = max((step.value for step in curves[last].steps if step.end > emptied[first]), default=0)
+    # Only a run has a last task. In a watch, either worker may be about to get more.
+    if (
+        remaining < 2
+        or not series.has_origin
+        or seconds <= max(series.lag.gauges, MIN_HEAD_START * series.duration)
+    ):
+        return None
+    return EarlyFinish(first, last, seconds)

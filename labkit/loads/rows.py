@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -12,8 +11,6 @@ from labkit.loads.curve import Curve, Period, Step, merged, summed
 from labkit.loads.series import LoadSeries
 
 MAX_QUEUE_ROWS = 4
-MAX_SINGLED_OUT = 5  # workers that keep a row when there isn't one for each
-NOTABLE_PAUSE = 0.3  # of the time; shorter pauses are added up if they reach this share together
 ALL_QUEUES = "all queues"
 NO_CONSUMER = "no consumer"
 ROLES = {0: NO_CONSUMER, 1: "queue"}  # by the number of consumers
@@ -21,23 +18,21 @@ ROLES = {0: NO_CONSUMER, 1: "queue"}  # by the number of consumers
 
 @dataclass(frozen=True)
 class Row:
-    """The messages of one worker, of the other workers together, or of queues.
+    """The messages of one worker, or of queues.
 
     Attributes:
-        held: The unacknowledged messages of each worker in this row.
+        held: The worker's unacknowledged messages, if the row has any.
         ready: The ready messages of each queue in it. With neither, the run has no such worker or queue.
         hides_load: True if a zero says little, because of auto-ack or because own queues weren't recorded.
         role: What kind of queue it is, if the row has that queue's name.
-        workers: The names of the workers in this row.
     """
 
     name: str
-    kind: Literal["queue", "worker", "others"]
+    kind: Literal["queue", "worker"]
     held: Sequence[Curve] = ()
     ready: Sequence[Curve] = ()
     hides_load: bool = False
     role: str = ""
-    workers: Sequence[str] = ()
 
     @cached_property
     def unacknowledged(self) -> Curve:
@@ -63,18 +58,6 @@ class Row:
     def certain_steps(self) -> list[Step]:
         """The ``complete`` steps, without the zeros that brief tasks interrupted."""
         return self.complete.certain_steps
-
-    @cached_property
-    def scattered_pauses(self) -> float:
-        """The share of the time in which a worker's load read zero, if that is hard to add up by eye; otherwise 0."""
-        seconds = self.complete.known_seconds
-        if self.kind != "worker" or self.hides_load or not self.total.peak or not seconds:
-            return 0.0
-        # Next to a worker that comes and goes, a share of the time would seem to include its absences.
-        if any(curve.absences for curve in self.held):
-            return 0.0
-        shares = [(step.end - step.start) / seconds for step in self.complete.steps if not step.value]
-        return sum(shares) if max(shares, default=0) < NOTABLE_PAUSE <= sum(shares) else 0.0
 
     @cached_property
     def complete(self) -> Curve:
@@ -118,35 +101,10 @@ def _named_queue_rows(run: LoadSeries) -> list[Row]:
     return rows
 
 
-def worker_rows(runs: Sequence[LoadSeries], names: Sequence[str], max_rows: int) -> list[list[Row]]:
-    """Return the same rows for each run: one for each name, or else the most loaded workers and the sum of the rest."""
-    if len(names) <= max_rows:
-        return [[worker_row(run, name) for name in names] for run in runs]
-    rankings = [_by_load({name: run.load_of(name) for name in names if name in run.workers}) for run in runs]
-    in_turn = dict.fromkeys(filter(None, itertools.chain(*itertools.zip_longest(*rankings))))
-    chosen = list(in_turn)[: min(MAX_SINGLED_OUT, max_rows - 1)]
-    others = [name for name in names if name not in chosen]
-    sums = [others_row(run, others) for run in runs]
-    if len({row.name for row in sums}) > 1:
-        sums = [replace(row, name="others, summed") for row in sums]
-    return [
-        [*(worker_row(run, name) for name in names if name in chosen), rest]
-        for run, rest in zip(runs, sums, strict=True)
-    ]
-
-
 def worker_row(run: LoadSeries, name: str) -> Row:
     """Return the row of one worker."""
     hides_load = not run.queues or (name in run.loads.final and run.loads.final[name].automatic > 0)
-    return Row(
-        name, "worker", _among(run.workers, [name]), _among(run.own, [name]), hides_load, workers=[name]
-    )
-
-
-def others_row(run: LoadSeries, names: Sequence[str]) -> Row:
-    """Return the row that adds up these workers."""
-    held = _among(run.workers, names)
-    return Row(f"other {len(held):,}, summed", "others", held, _among(run.own, names), workers=names)
+    return Row(name, "worker", _among(run.workers, [name]), _among(run.own, [name]), hides_load)
 
 
 def _among(curves: Mapping[str, Curve], names: Iterable[str]) -> list[Curve]:

@@ -90,7 +90,23 @@ class UnevenLoad:
         return dict(sorted(peaks.items(), key=lambda peak: (-peak[1], natural(peak[0]))))
 
     def clause(self, noun: str) -> str:
-        """Return the measure in words, to follow "for". A worker is only named if it fits every sample."""
+        """Return the measure in words, to follow "for"."""
+        busy, idle = self._parties()
+        percent = round(100 * self.share)
+        share = "under 1%" if self.samples and not percent else f"{percent}%"
+        return f"{share} of the sampled time, {busy} had several {noun} and {idle} {self._idle_amount}"
+
+    def summary(self) -> str:
+        """Return the same without the share, which the eye can't confirm in a chart."""
+        busy, idle = self._parties()
+        return f"Tasks piled up at {busy} while {idle} had {self._idle_amount}"
+
+    @property
+    def _idle_amount(self) -> str:
+        return "at most one" if self.idle_load else "none"
+
+    def _parties(self) -> tuple[str, str]:
+        """Return the busy worker and the idle one. A worker is only named if it fits every sample."""
         busy = [name for name in self.peaks if all(name in sample.busy for sample in self.samples)]
         idle = (
             frozenset.intersection(*(sample.idle for sample in self.samples)) - {UNLISTED}
@@ -100,11 +116,7 @@ class UnevenLoad:
         first = called(busy[0]) if busy else "one worker"
         is_sibling = self.spans_queues and all(sample.spans_queues for sample in self.samples)
         other = "another queue's worker" if is_sibling else "another"
-        second = called(min(idle, key=natural)) if idle else other
-        percent = round(100 * self.share)
-        share = "under 1%" if self.samples and not percent else f"{percent}%"
-        least = "at most one" if self.idle_load else "none"
-        return f"{share} of the sampled time, {first} had several {noun} and {second} {least}"
+        return first, called(min(idle, key=natural)) if idle else other
 
 
 def family(queue: str) -> str:
