@@ -1,22 +1,22 @@
-"""Draw the timelines of all strategies on one time axis: a band for each strategy, with a row for each worker."""
+"""Lay out the timelines of all strategies on one time axis: a band for each strategy, with a row for each worker."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.lines import Line2D
 
 from labkit.base.words import some
-from labkit.charts import timeline_text
+from labkit.charts import timeline_findings, timeline_key, timeline_text
 from labkit.charts.caller_axes import CallerAxes
-from labkit.charts.chart import BROKER_DOWN, LABEL_GAP, Chart, Panel, Style
+from labkit.charts.chart import DPI, LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import with_names
-from labkit.charts.colours import ALARM, DONE, FAINT, GREY, INK, MIDDLE, PALE, PAPER, SERIES, TROUBLE, ink_on
-from labkit.charts.comparison_columns import NEVER_FINISHED
+from labkit.charts.colours import ALARM, DONE, FAINT, GREY, MIDDLE, SERIES, SHADE, TROUBLE
 from labkit.charts.comparison_frame import (
     FROM_WORKERS,
     TEXT_LINE,
@@ -29,42 +29,39 @@ from labkit.charts.comparison_frame import (
     time_scale,
 )
 from labkit.charts.target import Surface, Target, render
-from labkit.charts.team_marks import KILL_LABEL, draw_stints, has_scaler, team_styles
+from labkit.charts.team_marks import team_styles
 from labkit.charts.text_metrics import names_in, shorten, width_of
-from labkit.charts.timeline_ink import Bars, draw_bars, pool_thin_bars, pooling_note, widened
-from labkit.charts.timeline_rows import GROUND, lane_counts
-from labkit.charts.timeline_styles import CROSS, STYLES, style_of
-from labkit.charts.trouble_text import crash_word
-from labkit.ledger import Span
-from labkit.results import verdict_text
+from labkit.charts.timeline_ink import density_note, is_dense
+from labkit.charts.timeline_labels import GROUND, TimelineLabels
+from labkit.charts.timeline_layout import even_rows, lane_counts
+from labkit.charts.timeline_rows import TimelineRows
+from labkit.charts.timeline_styles import FAULT_LINE, STYLES, StyledSpans, styled_spans
 from labkit.results.circumstances import label_warning
 from labkit.results.comparison import Comparison, Result
 from labkit.results.fault_records import FaultRecord
-from labkit.results.focus import class_name, class_of, key_of
-from labkit.results.intervention_text import lab_did
+from labkit.results.focus import class_name
 from labkit.results.phrases import one_line
 from labkit.results.run_history import RunHistory, history_of
 
 IN_ORDER = Style("in order", DONE)
 OVERTAKEN = Style("finished out of order", TROUBLE, "//")
-PAUSED = Style("paused", FAINT, "||", MIDDLE)
-FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
-BAND_FILL = 0.86  # the share of a strategy's band that its rows take
-ROW_FILL = 0.88
-POOL_MARGIN = 0.05  # the share of a pool's row that stays empty above and below its slots
+NEVER_FINISHED = Style("never finished", FAINT, "//", SHADE)
 MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
-MIN_KILL_MARK = 8.0  # points
 MAX_TALL_SLOTS = 4  # a larger pool shares the height of this many
 MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
+MAX_ROOMY_ROWS = 8  # so few have room for their names
+MAX_NAMED_ROWS = 32  # up to which a chart grows to name the workers, if their speeds differ
+ROW_GAP_SHARE = 0.12
 
 # All in inches
 ROW_HEIGHT = 0.42
 SLOT_HEIGHT = 0.3
+THIN_ROW = 10 / DPI  # rows only get thinner than this once they take more than ALL_ROWS together
+ALL_ROWS = 7.0
+MIN_ROW_HEIGHT = 3 / DPI
 MIN_BAND_HEIGHT = 0.26
-MIN_BAR_WIDTH = 0.015
-MIN_OUTLINED_BAR = 0.05
-MIN_OUTLINED_SLOT = 0.04
-NUMBER_MARGIN = 0.03
+BAND_GAP = 0.12
+COMPACT_BAND_GAP = 0.06
 WORKER_NAME_WIDTH = 1.0
 KEY_LABEL_WIDTH = 1.6
 MAX_FAULT_LABEL = 5.0
@@ -76,46 +73,41 @@ class _Band(NamedTuple):
     number: int
     result: Result
     history: RunHistory
-    rows: int  # the same in every band, so that rows are equally tall
-    lanes: dict[str, int]  # of each worker that has a pool
-
-    def edges(self, worker: str) -> tuple[float, float]:
-        """Return the top and the bottom of a worker's bars."""
-        step = BAND_FILL / self.rows
-        middle = self.number - BAND_FILL / 2 + step * (self.history.workers.index(worker) + 0.5)
-        return middle - step * ROW_FILL / 2, middle + step * ROW_FILL / 2
-
-    def bar_edges(self, worker: str, lane: int | None) -> tuple[float, float]:
-        """Return the top and the bottom of the bars in one lane. The slots of a pool share their worker's row."""
-        top, bottom = self.edges(worker)
-        if worker not in self.lanes:
-            return top, bottom
-        # The margin sets one worker's slots apart from the next worker's.
-        margin = (bottom - top) * POOL_MARGIN
-        step = (bottom - top - 2 * margin) / self.lanes[worker]
-        top += margin + step * (lane or 0)
-        return top, top + step
-
-    def bars(self, spans: Sequence[Span]) -> Bars:
-        """Return the place of each span's bar."""
-        edges = {place: self.bar_edges(*place) for place in {(span.worker, span.lane) for span in spans}}
-        return np.array([(span.started, span.ended, *edges[span.worker, span.lane]) for span in spans])
+    bars: StyledSpans
 
     @property
-    def fault_lines(self) -> list[float]:
-        """Where the faults without a mark of their own go. A fault's time counts from the first task."""
-        facts = self.result.facts
-        first_task = (facts.first_task or 0.0) - facts.start
-        return [max(0.0, first_task + fault.after) for fault in facts.faults if _has_line(fault)]
+    def speeds(self) -> dict[str, float]:
+        """Each worker's initial speed, or nothing if they are all the same."""
+        known = self.history.facts.conditions.speeds
+        speeds = {name: known[name] for name in self.history.rows if name in known}
+        return speeds if len(set(speeds.values())) > 1 else {}
+
+    @property
+    def workers(self) -> list[str]:
+        """The names of the rows, fastest first."""
+        speeds = self.speeds
+        return sorted(self.history.rows, key=lambda name: -speeds.get(name, 0.0))
+
+    @property
+    def worker_labels(self) -> list[str]:
+        """What to write beside each row."""
+        speeds = self.speeds
+        labels = []
+        for name, short in zip(self.workers, names_in(self.workers, WORKER_NAME_WIDTH), strict=True):
+            labels.append(f"{short} ({speeds[name]:.3g}×)" if name in speeds else short)
+        return labels
+
+    @property
+    def line_faults(self) -> list[FaultRecord]:
+        """The faults that get a dashed line, because they have no mark of their own."""
+        return [fault for fault in self.result.facts.faults if fault.kind not in ("crash", "outage")]
 
     @property
     def end_label(self) -> str:
         """Its total time, or else how many tasks are missing."""
-        return (
-            self.result.facts.time_text(self.result.makespan)
-            if self.result.complete
-            else missing_label(self.result)
-        )
+        if self.result.complete:
+            return self.result.facts.time_text(self.result.makespan)
+        return missing_label(self.result)
 
 
 def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
@@ -126,51 +118,27 @@ def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Cha
 
 def draw_bands(comparison: Comparison, target: Target) -> Surface:
     """Draw the chart of ``comparison_timeline``, in one panel or in one of the caller's axes for each strategy."""
-    runs = inputs_of(comparison)
     # The bands start where the total times do, so that each band is as long as its label says.
-    histories = [history_of(run.facts, run.facts.start) for run in runs]
+    histories = [history_of(result.facts, result.facts.start) for result in comparison]
     if not any(history.spans for history in histories):
         return nothing_to_compare(target)
-    rows = max(len(history.workers) for history in histories)
-    bands = [
-        _Band(number, comparison[number], history, rows, _pool_lanes(history))
-        for number, history in enumerate(histories)
-    ]
     palette = _palette(comparison)
-    bars = [_by_style(band, comparison.focus, palette) for band in bands]
-    sentence = " ".join(with_names(runs, map(timeline_text.sentence, histories)))
-    chart: Surface
-    if target.axes:
-        chart = CallerAxes(target.axes, target.format.title)
-        chart.require_own_rows(are_alike=False)
-        chart.caveat(time_scale(comparison).note)
-        chart.caveat(label_warning(comparison.results))
-    else:
-        chart = framed(comparison, verdict_text.title(comparison.verdict), sentence, FROM_WORKERS, target)
-        chart.playable_runs = runs
+    bands = []
+    for number, (result, history) in enumerate(zip(comparison, histories, strict=True)):
+        bars = styled_spans(history, _task_styles(comparison, result, palette))
+        bands.append(_Band(number, result, history, bars))
     end = max(0.001, *(history.end for history in histories))
+    dense = is_dense(histories, end)
+    gap = COMPACT_BAND_GAP if target.compact else BAND_GAP
+    height, min_height = _band_heights(bands, gap, target)
+
+    chart = _surface(comparison, histories, target)
     if not target.compact:
-        chart.footnote(pooling_note(histories, end))
-    chart.key(_key(bands, [*palette.values(), *(style for styles in bars for style in styles)]))
-    panels = chart.panels()
-    min_band = TWO_LINES if len(bands) <= MAX_TALL_BANDS[target.compact] else MIN_BAND_HEIGHT
-    for number, panel in enumerate(panels):
-        if len(panels) == 1:
-            panel.set_ylim(len(bands) - 0.5, -0.5)
-            panel.name_rows(range(len(bands)), row_names(comparison, min_band), linespacing=1.0)
-        else:
-            panel.set(ylim=(number + 0.5, number - 0.5), yticks=[])
-            panel.head(runs[number].name)
-        # This tick reserves the line for the real ones, which depend on the panel's width.
-        panel.set_xticks([0], ["0 s"])
-        if target.axes:
-            panel.foot("Time")
-        else:
-            panel.tick_params(axis="x", pad=4)
-    lanes = max((count for band in bands for count in band.lanes.values()), default=1)
-    row_height = max(ROW_HEIGHT, SLOT_HEIGHT * min(lanes, MAX_TALL_SLOTS))
-    chart.arrange(max(TWO_LINES, row_height * rows) * len(bands), min_band * len(bands))
-    _draw(panels, bands, bars, end)
+        chart.footnote(_reading_note(bands, end, dense, min_height, target))
+    chart.key(_key(bands, palette, dense, target))
+    panels = _add_panels(chart, comparison, min_height, target)
+    chart.arrange(height * len(bands), min_height * len(bands))
+    _draw(panels, bands, end, gap, dense)
     for panel in panels:
         left, right = panel.get_xlim()
         time_scale(comparison).set_ticks(panel, end, width=panel.inches[0] * end / (right - left))
@@ -179,9 +147,62 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
     return chart
 
 
-def _pool_lanes(history: RunHistory) -> dict[str, int]:
-    conditions = history.facts.conditions
-    return {name: count for name, count in lane_counts(history).items() if conditions.any_pool([name])}
+def _surface(comparison: Comparison, histories: Sequence[RunHistory], target: Target) -> Surface:
+    """Return the caller's axes or a new chart, with the title and the caveats."""
+    if target.axes:
+        axes = CallerAxes(target.axes, target.format.title)
+        axes.require_own_rows(are_alike=False)
+        axes.caveat(time_scale(comparison).note)
+        axes.caveat(label_warning(comparison.results))
+        return axes
+    runs = inputs_of(comparison)
+    sentence = " ".join(with_names(runs, map(timeline_text.sentence, histories)))
+    chart = framed(comparison, timeline_findings.title(comparison, histories), sentence, FROM_WORKERS, target)
+    chart.playable_runs = runs
+    return chart
+
+
+def _add_panels(chart: Surface, comparison: Comparison, band_height: float, target: Target) -> list[Panel]:
+    panels = chart.panels()
+    for number, panel in enumerate(panels):
+        if len(panels) == 1:
+            panel.set_ylim(len(comparison) - 0.5, -0.5)
+            panel.name_rows(range(len(comparison)), row_names(comparison, band_height), linespacing=1.0)
+        else:
+            panel.set(ylim=(number + 0.5, number - 0.5), yticks=[])
+            panel.head(one_line(comparison[number].name))
+        # This tick reserves the line for the real ones, which depend on the panel's width.
+        panel.set_xticks([0], ["0 s"])
+        if target.axes:
+            panel.foot("Time")
+        else:
+            panel.tick_params(axis="x", pad=4)
+    return panels
+
+
+def _row_count(bands: Sequence[_Band]) -> int:
+    """Return how many rows each band has room for, so that rows are equally tall."""
+    return max(len(band.history.rows) for band in bands)
+
+
+def _band_heights(bands: Sequence[_Band], gap: float, target: Target) -> tuple[float, float]:
+    """Return a band's height in inches if there is room, and the least height that keeps every worker visible."""
+    rows = _row_count(bands)
+    all_rows = rows * len(bands)
+    lanes = min(MAX_TALL_SLOTS, max(max(lane_counts(band.history).values(), default=1) for band in bands))
+    min_height = TWO_LINES if len(bands) <= MAX_TALL_BANDS[target.compact] else MIN_BAND_HEIGHT
+    if target.compact:
+        min_row = MIN_ROW_HEIGHT
+    elif all_rows <= MAX_NAMED_ROWS and any(band.speeds for band in bands):
+        min_row = TEXT_LINE + 1 / DPI
+    else:
+        min_row = max(MIN_ROW_HEIGHT, min(THIN_ROW * lanes, math.floor(ALL_ROWS / all_rows * DPI) / DPI))
+    if not target.format.figsize:
+        min_height = max(min_height, rows * min_row + gap + 1 / DPI)
+    return max(TWO_LINES, min_height, rows * max(ROW_HEIGHT, SLOT_HEIGHT * lanes)), min_height
+
+
+# --- colors and key --------------------------------------------------------------------------
 
 
 def _palette(comparison: Comparison) -> dict[str, Style]:
@@ -206,162 +227,115 @@ def _palette(comparison: Comparison) -> dict[str, Style]:
     return styles | {label: Style("others", MIDDLE) for label in labels if label not in styles}
 
 
-def _by_style(band: _Band, focus: str, palette: dict[str, Style]) -> dict[Style, list[Span]]:
-    facts = band.result.facts
-    label_of = class_of if focus == "class" else key_of
-    labels = {task.id: label_of(task) for task in facts.tasks} if palette else {}
-    by_style: dict[Style, list[Span]] = {}
-    for span in band.history.spans:
-        if span.lane is None:
-            continue
-        style = STYLES[style_of(span)]
-        if span.how in ("finished", "acknowledged"):
-            if palette:
-                style = palette[labels[span.task_id]]
-            elif focus == "order":
-                style = OVERTAKEN if span.task_id in facts.out_of_order else IN_ORDER
-        by_style.setdefault(style, []).append(span)
-    return by_style
+def _task_styles(comparison: Comparison, result: Result, palette: dict[str, Style]) -> dict[str, Style]:
+    """Return by task ID how a finished task looks, if the comparison is about classes, customers or order."""
+    facts = result.facts
+    if palette:
+        label_of = comparison.verdict.groups[0].label_of
+        return {task.id: palette[label_of(task)] for task in facts.tasks}
+    if comparison.focus == "order":
+        return {task.id: OVERTAKEN if task.id in facts.out_of_order else IN_ORDER for task in facts.tasks}
+    return {}
 
 
-def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist]:
-    entries: list[Style | Artist] = list(dict.fromkeys(styles))
-    if entries == [STYLES["finished"]]:
-        row = "slot" if any(band.lanes for band in bands) else "worker"
-        entries = [Style(f"a task (one row per {row})", DONE)]
-    entries += team_styles([band.history for band in bands])
-    faults = [fault for band in bands for fault in band.result.facts.faults]
-    crashes = [_crash_text(band.history, name, at) for band in bands for name, at in band.history.crashes]
-    if any(band.history.scaler_kills for band in bands):
-        label = f"crashed, or {KILL_LABEL}" if crashes else KILL_LABEL
-        entries.append(Line2D([], [], label=label, markersize=13, **CROSS))
-    elif crashes:
-        label = one_line(crashes[0]) if len(set(crashes)) == 1 else "a worker crashed or disconnected"
-        entries.append(Line2D([], [], label=shorten(label, 3.5), markersize=13, **CROSS))
-    if events := list(dict.fromkeys(fault.event for fault in faults if _has_line(fault))):
+def _key(
+    bands: Sequence[_Band], palette: dict[str, Style], dense: bool, target: Target
+) -> list[Style | Artist]:
+    histories = [band.history for band in bands]
+    bars = timeline_key.bar_entries(
+        histories, [*palette.values(), *(style for band in bands for style in band.bars)]
+    )
+    if bars == [STYLES["finished"]]:
+        label = "busy" if dense else "a task"
+        if target.compact:
+            label += f" (one row per {'slot' if _has_pools(bands) else 'worker'})"
+        bars = [replace(bars[0], label=label)]
+    entries: list[Style | Artist] = [*bars, *team_styles(histories), *timeline_key.cross_entries(histories)]
+    if events := list(dict.fromkeys(fault.event for band in bands for fault in band.line_faults)):
         label = some(events, 2)
         if len(events) > 1 and width_of(label) > MAX_FAULT_LABEL:
-            label = f"{len(events)} faults; see the verdict"
+            label = f"{len(events)} faults"
         entries.append(Line2D([], [], label=shorten(label, MAX_FAULT_LABEL), **FAULT_LINE))
-    if any(band.history.paused for band in bands):
-        entries.append(PAUSED)
-    if any(band.history.downtimes for band in bands):
-        entries.append(Style("broker down", FAINT, BROKER_DOWN["hatch"], BROKER_DOWN["edgecolor"]))
-    return entries
+    return entries + timeline_key.unlabeled_entries(histories) + timeline_key.outage_entries(histories)
 
 
-def _crash_text(history: RunHistory, worker: str, at: float) -> str:
-    if cause := history.cause(worker, at):
-        return lab_did([cause])
-    return f"{worker} {crash_word(history, worker)}"
+def _has_pools(bands: Sequence[_Band]) -> bool:
+    return any(band.history.facts.conditions.any_pool(band.history.workers) for band in bands)
 
 
-def _has_line(fault: FaultRecord) -> bool:
-    """Return True unless this kind of fault has a mark of its own."""
-    return fault.kind not in ("crash", "outage")
+def _reading_note(bands: Sequence[_Band], end: float, dense: bool, band_height: float, target: Target) -> str:
+    """Return what the rows are, unless they have names, and how to read dense ones."""
+    notes = []
+    rows = _row_count(bands)
+    if rows * len(bands) > MAX_ROOMY_ROWS and band_height / rows < TEXT_LINE and not target.axes:
+        order = ", fastest first" if any(band.speeds for band in bands) else ""
+        notes.append(f"One row per {'slot' if _has_pools(bands) else 'worker'}{order}.")
+    if dense:
+        notes.append(density_note([band.history for band in bands], end))
+    return " ".join(notes)
 
 
-def _draw(
-    panels: list[Panel], bands: Sequence[_Band], bars: Sequence[dict[Style, list[Span]]], end: float
-) -> None:
-    """Draw the bands. The longest one ends at ``end``, in real seconds."""
+# --- bands -----------------------------------------------------------------------------------
+
+
+def _draw(panels: list[Panel], bands: Sequence[_Band], end: float, gap: float, dense: bool) -> None:
+    """Draw the bands, ``gap`` inches apart. The longest one ends at ``end``, in real seconds."""
     width = min(panel.inches[0] for panel in panels)
-    height = min(panel.inches[1] for panel in panels) * len(panels)
-    row_height = height / len(bands) * BAND_FILL / bands[0].rows
-    has_text = row_height >= TEXT_LINE and width >= 2 * WORKER_NAME_WIDTH
-    workers = [name for band in bands for name in band.history.workers]
-    left = min(WORKER_NAME_WIDTH, max(map(width_of, workers))) + 2 * LABEL_GAP if has_text else 0.0
+    band_height = min(panel.inches[1] for panel in panels) * len(panels) / len(bands)
+    row_height, row_gap = _row_size((band_height - min(gap, band_height / 4)) / _row_count(bands), panels[0])
+    name_width = max(width_of(label) for band in bands for label in band.worker_labels)
+    has_names = row_height >= TEXT_LINE and width >= 3 * name_width
+    left = name_width + 2 * LABEL_GAP if has_names else 0.0
     # The longest band and its label fill the width; a shorter one may have a longer label.
     per_inch = max(
         max(band.history.end, 0.001)
         / max(width - left - LABEL_GAP - width_of(band.end_label, bold=True), width / 4)
         for band in bands
     )
-    shows_teams = has_scaler(band.history for band in bands)
-    for band, by_style in zip(bands, bars, strict=True):
+    for band in bands:
         panel = panels[band.number % len(panels)]
         panel.set_xlim(-left * per_inch, (width - left) * per_inch)
-        history = band.history
-        lane_height = row_height / max(band.lanes.values(), default=1)
-        if shows_teams:
-            draw_stints(panel, history, {worker: band.edges(worker) for worker in history.workers})
-            if band.number:
-                panel.axhline(band.number - 0.5, color=PALE, linewidth=1)
-        else:
-            panel.barh(band.number, history.end, BAND_FILL, facecolor=FAINT, linewidth=0, zorder=0)
-        boxes = {style: band.bars(spans) for style, spans in by_style.items()}
-        for style, separate in pool_thin_bars(panel, boxes, end).items():
-            _draw_bars(panel, style, widened(separate, MIN_BAR_WIDTH * per_inch, end), per_inch, lane_height)
-        for style, spans in by_style.items():
-            if lane_height >= TEXT_LINE and band.result.total <= MAX_NUMBERED:
-                _write_numbers(panel, band, style, spans, per_inch)
-        _draw_faults(panel, band, row_height)
-        _draw_end(panel, band)
-        if has_text:
-            for worker, name in zip(
-                history.workers, names_in(history.workers, WORKER_NAME_WIDTH), strict=True
-            ):
-                panel.write(0, sum(band.edges(worker)) / 2, name, right=-LABEL_GAP, ha="right", color=GREY)
+        half = len(band.workers) * row_height / band_height / 2
+        extent = (band.number - half, band.number + half)
+        rows = even_rows(
+            band.history, band.workers, extent[0], row_height / band_height, row_gap / band_height
+        )
+        timeline = TimelineRows(panel, band.history, rows, end)
+        timeline.draw(band.bars, extent, with_stints=True, is_dense=dense)
+        _draw_fault_lines(timeline, band)
+        if band.result.total <= MAX_NUMBERED:
+            TimelineLabels(timeline).write_numbers()
+        _draw_end(panel, band, half)
+        if has_names:
+            for row, label in zip(rows.values(), band.worker_labels, strict=True):
+                panel.write(0, row.middle, label, right=-LABEL_GAP, ha="right", color=GREY)
 
 
-def _draw_end(panel: Panel, band: _Band) -> None:
+def _row_size(room: float, panel: Panel) -> tuple[float, float]:
+    """Return the inches of a row and of the gap in it. Whole pixels keep thin rows from looking uneven."""
+    pixel = 1 / (panel.figure.dpi * panel.look.zoom)
+    pixels = math.floor(room / pixel)
+    if pixels < 3:
+        return room, 0.0
+    return pixels * pixel, math.floor(ROW_GAP_SHARE * pixels + 0.5) * pixel
+
+
+def _draw_fault_lines(timeline: TimelineRows, band: _Band) -> None:
+    facts = band.result.facts
+    # A fault's time counts from the first task.
+    first_task = (facts.first_task or 0.0) - facts.start
+    for fault in band.line_faults:
+        time = max(0.0, first_task + fault.after)
+        if time <= band.history.end:
+            timeline.draw_fault_line(time, (band.number - 0.5, band.number + 0.5))
+
+
+def _draw_end(panel: Panel, band: _Band, half_height: float) -> None:
     """Write the total time. An incomplete run has none: its band goes on to the edge, and says what is missing."""
     end = band.history.end
     if band.result.complete:
         panel.label(end, band.number, band.end_label, weight="bold")
         return
     look = {**NEVER_FINISHED.patch_style(), "linewidth": 0}
-    panel.barh(band.number, panel.get_xlim()[1] - end, BAND_FILL, left=end, zorder=0, **look)
+    panel.barh(band.number, panel.get_xlim()[1] - end, 2 * half_height, left=end, zorder=0, **look)
     panel.label(end, band.number, band.end_label, weight="bold", color=ALARM, bbox=GROUND)
-
-
-def _draw_bars(panel: Panel, style: Style, bars: Bars, per_inch: float, lane_height: float) -> None:
-    typical_width = float(np.median(bars[:, 1] - bars[:, 0])) / per_inch
-    look = style.patch_style()
-    if typical_width < MIN_OUTLINED_BAR or lane_height < MIN_OUTLINED_SLOT:
-        look.update(linewidth=0, hatch="")
-    # Narrow bars and trouble go on top, where their neighbors' outlines can't hide them.
-    on_top = typical_width < MIN_OUTLINED_BAR or style.hatch
-    draw_bars(panel, bars, zorder=2.5 if on_top else 2, **look)
-
-
-def _write_numbers(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:
-    ground = {"facecolor": style.colour, "edgecolor": "none", "pad": 0} if style.hatch else None
-    lines = band.fault_lines
-    for span in spans:
-        label = band.history.ledger.label(span.task_id)
-        x = (span.started + span.ended) / 2
-        reach = (width_of(label) / 2 + NUMBER_MARGIN) * per_inch
-        is_clear = x + reach <= span.ended and all(abs(line - x) > reach for line in lines)
-        is_covered = any(
-            worker == span.worker and start < x + reach and x - reach < stop
-            for worker, start, stop in band.history.paused
-        )
-        has_own_place = span.lane == 0 or span.worker in band.lanes
-        if is_clear and not is_covered and has_own_place and span.how != "crashed":
-            y = sum(band.bar_edges(span.worker, span.lane)) / 2
-            panel.write(x, y, label, ha="center", color=ink_on(style.colour), bbox=ground, zorder=4)
-
-
-def _draw_faults(panel: Panel, band: _Band, row_height: float) -> None:
-    history = band.history
-    for start, stop in history.downtimes:
-        panel.barh(band.number, stop - start, BAND_FILL, left=start, zorder=1, **BROKER_DOWN)
-    for worker, start, stop in history.paused:
-        if worker in history.workers:
-            # A task that spans the pause would otherwise look like one long task.
-            bar = np.array([(start, min(stop, history.end), *band.edges(worker))])
-            draw_bars(panel, bar, zorder=2.8, **PAUSED.patch_style())
-    size = min(17.0, max(11.0, row_height * 72))  # points
-    for worker, time in history.crashes:
-        if worker in history.workers:
-            panel.plot(time, sum(band.edges(worker)) / 2, markersize=size, zorder=5, clip_on=False, **CROSS)
-    # A scaler kills whole groups of workers, whose marks would merge at the size of a crash.
-    size = min(size, max(MIN_KILL_MARK, 1.3 * row_height * 72))
-    for worker, time in history.scaler_kills:
-        panel.plot(time, sum(band.edges(worker)) / 2, markersize=size, zorder=5, clip_on=False, **CROSS)
-    edges = [band.number - 0.5, band.number + 0.5]
-    for time in band.fault_lines:
-        if time <= history.end:
-            panel.plot([time] * 2, edges, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
-            panel.plot([time] * 2, edges, zorder=3.5, **FAULT_LINE)

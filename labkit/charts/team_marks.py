@@ -9,13 +9,14 @@ import numpy as np
 
 from labkit.charts.chart import Panel, Style
 from labkit.charts.colours import MIDDLE, PALE, PAPER
-from labkit.charts.timeline_ink import draw_bars
+from labkit.charts.timeline_ink import POINTS_PER_INCH, draw_bars
 from labkit.results.run_history import RunHistory
 
 RUNNING = Style("running", PALE)
 STARTING = Style("starting", PAPER, edge=MIDDLE)
 KILL_LABEL = "killed by the scaler"
 OUTLINE = 0.8  # points
+MAX_OUTLINE_SHARE = 0.15  # of a row's height
 
 
 def has_scaler(histories: Iterable[RunHistory]) -> bool:
@@ -25,8 +26,6 @@ def has_scaler(histories: Iterable[RunHistory]) -> bool:
 
 def team_styles(histories: Sequence[RunHistory]) -> list[Style]:
     """Return the entries that the key of a timeline needs for ``draw_stints``."""
-    if not has_scaler(histories):
-        return []
     # A worker whose work the lab can't see may be busy without a bar.
     is_idle = not any(history.any_foreign for history in histories)
     styles = [replace(RUNNING, label="idle") if is_idle else RUNNING]
@@ -35,8 +34,10 @@ def team_styles(histories: Sequence[RunHistory]) -> list[Style]:
     return styles
 
 
-def draw_stints(panel: Panel, history: RunHistory, edges: dict[str, tuple[float, float]]) -> None:
-    """Draw the ground behind a timeline's bars. ``edges`` has the top and the bottom of each worker's row."""
+def draw_stints(
+    panel: Panel, history: RunHistory, edges: dict[str, tuple[float, float]], scale: float
+) -> None:
+    """Draw the ground behind a timeline's bars. ``edges`` has each row's top and bottom, in units of ``scale`` inches."""
     bars: dict[Style, list[tuple[float, ...]]] = {RUNNING: [], STARTING: []}
     for worker, *times in history.stints:
         requested, connected, left = (min(time, history.end) for time in times)
@@ -45,5 +46,7 @@ def draw_stints(panel: Panel, history: RunHistory, edges: dict[str, tuple[float,
                 bars[style].append((start, stop, *edges[worker]))
     for style, boxes in bars.items():
         if boxes:
-            look = {**style.patch_style(), "linewidth": OUTLINE}
+            *_, top, bottom = boxes[0]
+            outline = min(OUTLINE, MAX_OUTLINE_SHARE * (bottom - top) * scale * POINTS_PER_INCH)
+            look = {**style.patch_style(), "linewidth": outline if style.edge else 0.0}
             draw_bars(panel, np.array(boxes), zorder=0.5, label=style.label, **look)

@@ -3,34 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import partial
 from typing import overload
 
-from matplotlib.lines import Line2D
+from matplotlib.artist import Artist
 
 from labkit.base.words import duration, plural, some
-from labkit.charts import timeline_text
+from labkit.charts import timeline_key, timeline_text
 from labkit.charts.caller_axes import CallerAxes
+from labkit.charts.caption import caption_lines, setup_of
 from labkit.charts.chart import NAME_WIDTH, PAD, WIDTH, Chart, Panel, Size, Style
 from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
 from labkit.charts.colours import GREY
+from labkit.charts.comparison_frame import FROM_MODEL, FROM_TAP, FROM_WORKERS
 from labkit.charts.comparison_timeline import draw_bands
 from labkit.charts.target import AnyAxes, Surface, Target, axes_in, render
-from labkit.charts.team_marks import KILL_LABEL, has_scaler, team_styles
+from labkit.charts.team_marks import has_scaler, team_styles
 from labkit.charts.text_metrics import LARGE, fit, names_in, width_of
 from labkit.charts.time_scale import SHORT_TIME_LABEL, TIME_LABEL, TimeScale
-from labkit.charts.timeline_ink import pooling_note
-from labkit.charts.timeline_rows import (
-    LOWEST_BAR,
-    LOWEST_ROW,
-    MAX_TALL_SLOTS,
-    TimelineRows,
-    WorkerRow,
-    worker_rows,
-)
-from labkit.charts.timeline_styles import CROSS, STYLES, styles_in
-from labkit.charts.trouble_text import crash_label, early_ack_note
+from labkit.charts.timeline_ink import density_note, is_dense
+from labkit.charts.timeline_labels import TimelineLabels
+from labkit.charts.timeline_layout import LOWEST_BAR, LOWEST_ROW, MAX_TALL_SLOTS, ROW, WorkerRow, worker_rows
+from labkit.charts.timeline_rows import TimelineRows
+from labkit.charts.timeline_styles import STYLES, StyledSpans, styled_spans
+from labkit.charts.trouble_text import early_ack_note
 from labkit.ledger.evidence import Evidence
 from labkit.results.comparison import Comparison
 from labkit.results.measures import TOTAL_TIME
@@ -40,8 +36,10 @@ from labkit.results.scaling import Scaling
 from labkit.results.task_popups import task_popups
 
 ALL_ROWS = 6.4  # inches that all rows may take together
-LEAST_SCALE = 0.19  # of a row's height
-# How far rows may shrink so that the chart fits on a screen; bars in parallel lanes are lower to begin with.
+THIN_SCALE = 0.19  # of a row's height; rows only get thinner once they take more than ALL_THIN_ROWS together
+ALL_THIN_ROWS = 9.0  # inches
+MIN_SCALE = 0.045
+# How far rows may shrink so that the chart fits on a screen; parallel lanes and notes are lower to begin with.
 LEGIBLE_SCALE = 0.5
 LEGIBLE_LANE_SCALE = 0.8
 MOST_HIGH_ROWS = 16  # workers; with more of them parallel tasks make no row higher
@@ -110,6 +108,7 @@ class _RowLayout:
         rows: Each run's rows, by worker name.
         heights: The height of each run's rows at full size, in inches.
         scale: The share of their full size at which the rows are drawn, unless the chart has to shrink further.
+        has_notes: True if the rows have room for notes that explain their marks.
     """
 
     def __init__(self, histories: Sequence[RunHistory]) -> None:
@@ -121,7 +120,10 @@ class _RowLayout:
             rows, height = worker_rows(history, squeezed)
             self.rows.append(rows)
             self.heights.append(height)
-        self.scale = min(1.0, max(LEAST_SCALE, ALL_ROWS / sum(self.heights)))
+        full_height = sum(self.heights)
+        min_scale = max(MIN_SCALE, min(THIN_SCALE, ALL_THIN_ROWS / full_height))
+        self.scale = min(1.0, max(min_scale, ALL_ROWS / full_height))
+        self.has_notes = not squeezed and ROW * self.scale >= LOWEST_ROW
 
 
 def _draw(runs: list[ChartInput], target: Target) -> Surface:
@@ -132,23 +134,30 @@ def _draw(runs: list[ChartInput], target: Target) -> Surface:
     time_scale = TimeScale(run.facts for run in runs)
     axis_end = max(SHORTEST_AXIS, *(history.end for history in histories)) * AXIS_STRETCH
     layout = _RowLayout(histories)
+    bars = [styled_spans(history) for history in histories]
+    dense = is_dense(histories, axis_end)
 
     chart = _titled_chart(runs, target, time_scale)
     panels = _add_panels(chart, layout, axis_end)
     _label_panels(chart, panels, runs, layout, target)
     _label_time_axes(panels, time_scale, axis_end, target)
-    if not target.compact:
-        chart.footnote(pooling_note(histories, axis_end))
-    _add_key(chart, histories, target)
+    if dense and not target.compact:
+        chart.footnote(density_note(histories, axis_end))
+    chart.key(_key(histories, bars, layout, target))
     _arrange(chart, layout, target)
 
     timelines = []
-    for panel, history, rows in zip(panels, histories, layout.rows, strict=True):
-        timelines.append(TimelineRows(panel, history, rows))
-    for run_timeline in timelines:
-        run_timeline.draw(with_row_notes=not target.axes, with_stints=has_scaler(histories))
+    for number, panel in enumerate(panels):
+        run_timeline = TimelineRows(panel, histories[number], layout.rows[number], axis_end)
+        extent = (0.0, layout.heights[number])
+        run_timeline.draw(bars[number], extent, with_stints=has_scaler(histories), is_dense=dense)
+        labels = TimelineLabels(run_timeline)
+        labels.write_numbers()
+        if run_timeline.has_room_for_text:
+            labels.write_notes(with_early_acks=not target.axes)
         if target.axes or target.format.figsize:
             _refit_labels(chart, run_timeline, time_scale, axis_end)
+        timelines.append(run_timeline)
     if isinstance(chart, Chart):
         _add_task_popups(chart, runs, timelines, time_scale)
         chart.playable_runs = runs
@@ -178,10 +187,24 @@ def _titled_chart(runs: Sequence[ChartInput], target: Target, time_scale: TimeSc
         title = _title_of_several(run_names(runs), histories)
         sentences = with_names(runs, sentences)
     chart = target.surface(title, " ".join(sentences))
+    if not target.axes and not target.compact:
+        chart.footnote(_caption(histories, chart.width - 3 * PAD))
     chart.caveat(time_scale.note)
     if target.axes or target.format.title is not None:
         chart.footnote(_caveats(runs, with_row_notes=bool(target.axes)))
     return chart
+
+
+def _caption(histories: Sequence[RunHistory], width: float) -> str:
+    """Return the source, after as much of the setup as fits on the same line."""
+    sources = {FROM_TAP if history.any_foreign else FROM_WORKERS for history in histories}
+    if all(history.facts.conditions.simulated for history in histories):
+        sources = {FROM_MODEL}
+    source = f"Source: {' and '.join(sorted(sources))}"
+    setup = setup_of([history.facts for history in histories])
+    while setup and len(caption_lines([*setup, source], width)) > 1:
+        setup.pop()
+    return " ".join(caption_lines([*setup, source], width))
 
 
 def _add_panels(chart: Surface, layout: _RowLayout, axis_end: float) -> list[Panel]:
@@ -259,18 +282,31 @@ def _label_time_axes(panels: Sequence[Panel], time_scale: TimeScale, axis_end: f
         panels[-1].foot(TIME_LABEL)
 
 
-def _add_key(chart: Surface, histories: Sequence[RunHistory], target: Target) -> None:
-    """Add the key. The caller's axes get one even if all the bars are alike."""
-    entries = _key(histories)
+def _key(
+    histories: Sequence[RunHistory], bars: Sequence[StyledSpans], layout: _RowLayout, target: Target
+) -> list[Style | Artist]:
+    """Return the entries of the key. If all tasks were simply done, only the caller's axes get one for them."""
+    styles = [style for run_bars in bars for style in run_bars]
+    if any(row.waiting for rows in layout.rows for row in rows.values()):
+        styles.append(STYLES["waiting"])
+    entries: list[Style | Artist] = list(timeline_key.bar_entries(histories, styles))
+    if has_scaler(histories):
+        entries += team_styles(histories)
+    elif entries == [STYLES["finished"]]:
+        entries = []
+    entries += timeline_key.cross_entries(histories)
+    if not layout.has_notes:
+        entries += timeline_key.unlabeled_entries(histories)
     if target.axes and not entries:
-        entries = [STYLES["finished"]]
-    chart.key(entries)
+        return [STYLES["finished"]]
+    return entries
 
 
 def _arrange(chart: Surface, layout: _RowLayout, target: Target) -> None:
     """Give the panels their final size, and limit how far their rows may shrink."""
-    has_lanes = any(len(row.lanes) > 1 for rows in layout.rows for row in rows.values())
-    min_scale = LEGIBLE_LANE_SCALE if has_lanes else LEGIBLE_SCALE
+    all_rows = [row for rows in layout.rows for row in rows.values()]
+    has_low_lines = any(len(row.lanes) > 1 or row.closure_line for row in all_rows)
+    min_scale = LEGIBLE_LANE_SCALE if has_low_lines else LEGIBLE_SCALE
     if target.format.figsize:
         min_scale *= layout.scale
     full_height = sum(layout.heights)
@@ -352,24 +388,3 @@ def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> 
     if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) > 2:
         return f"The {len(histories)} runs took between {duration(fast)} and {duration(slow)}"
     return title
-
-
-def _key(histories: Sequence[RunHistory]) -> list[Style | Line2D]:
-    """Return the entries of the key; styles that look the same share one. None if all tasks were simply done."""
-    used, crashes = set(), []
-    for each in histories:
-        used |= styles_in(each)
-        crashes += [crash_label(each, name, at) for name, at in each.crashes]
-        if each.scaler_kills:
-            crashes.append(KILL_LABEL)
-    found: dict[Style, list[str]] = {}
-    for name, style in STYLES.items():
-        if name in used and (used != {"finished"} or has_scaler(histories)):
-            found.setdefault(replace(style, label=""), []).append(style.label)
-    entries: list[Style | Line2D] = [
-        replace(style, label=" / ".join(labels)) for style, labels in found.items()
-    ]
-    entries += team_styles(histories)
-    if crashes:
-        entries.append(Line2D([], [], label=" / ".join(sorted(set(crashes))), markersize=13, **CROSS))
-    return entries

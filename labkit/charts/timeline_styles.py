@@ -6,12 +6,14 @@ over to it. A hatch covers only the foot of a bar, so it tells styles apart with
 
 from __future__ import annotations
 
+import math
+from collections.abc import Mapping
 from typing import Any
 
 from labkit.charts import colours
 from labkit.charts.chart import Style
 from labkit.charts.colours import BUFFERED, DONE, FAILED, FAINT, INK, OCHRE, REDELIVERED, TROUBLE, UNKNOWN
-from labkit.ledger import Span
+from labkit.ledger import Kind, Span
 from labkit.results.run_history import RunHistory
 
 STYLES = {
@@ -23,6 +25,9 @@ STYLES = {
     "rejected": Style("rejected", FAILED, ".."),
     "delayed": Style("retry scheduled", FAILED, ".."),
     "running": Style("in progress", colours.UNACKNOWLEDGED),
+    "unacknowledged": Style(
+        "never acknowledged", colours.UNACKNOWLEDGED, "\\\\"
+    ),  # although it was processed
     "held": Style("held", BUFFERED, "", OCHRE),
     "waiting": Style("in the worker's buffer", BUFFERED, "", OCHRE),  # below the bars
     "held again": Style("held, redelivered", BUFFERED, "//", REDELIVERED),
@@ -32,7 +37,14 @@ STYLES = {
     "handed over": Style("delivered with auto-ack", INK, thin=True),
     "handed over again": Style("redelivered with auto-ack", REDELIVERED, thin=True),
 }
-PAUSED: dict[str, Any] = {"facecolor": "none", "edgecolor": colours.CHALK, "hatch": "||", "linewidth": 0}
+# It is translucent, so that a paused task keeps its color.
+PAUSED: dict[str, Any] = {
+    "facecolor": (colours.PAPER, 0.55),
+    "edgecolor": colours.STONE,
+    "hatch": "||",
+    "linewidth": 0,
+}
+FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
 # The mark of a crash, or of a client that disconnected unexpectedly
 CROSS: dict[str, Any] = {
     "marker": "X",
@@ -46,6 +58,10 @@ _IF_REDELIVERED = {
     "held": "held again",
     "handed over": "handed over again",
 }
+# How a delivery ends if its worker never answers: not at all, or together with the connection
+_NO_ANSWER = (0, Kind.STOPPED, Kind.CRASHED)
+
+StyledSpans = dict[Style, list[Span]]
 
 
 def style_of(span: Span) -> str:
@@ -63,11 +79,39 @@ def waited(span: Span) -> bool:
     )
 
 
-def styles_in(history: RunHistory) -> set[str]:
-    """Return the keys of the styles that a run's bars have."""
-    styles = {style_of(span) for span in history.spans if span.lane is not None}
-    if any(map(waited, history.spans)):
-        styles.add("waiting")
-    if history.blind_spots:
-        styles.add("unknown")
-    return styles
+def styled_spans(history: RunHistory, task_styles: Mapping[str, Style] | None = None) -> StyledSpans:
+    """Return the spans that get a bar, by style. ``task_styles`` says by task ID how a finished task looks instead."""
+    unacknowledged = _unacknowledged(history)
+    bars: dict[str | Style, list[Span]] = {}
+    for span in history.spans:
+        if span.lane is None:
+            continue
+        style: str | Style = style_of(span)
+        if id(span) in unacknowledged:
+            style = "unacknowledged"
+        elif task_styles and span.how in ("finished", "acknowledged"):
+            style = task_styles.get(span.task_id, style)
+        bars.setdefault(style, []).append(span)
+    return {STYLES[style] if isinstance(style, str) else style: spans for style, spans in bars.items()}
+
+
+def _unacknowledged(history: RunHistory) -> set[int]:
+    """Return the identities of the spans whose worker processed the task, but never answered the delivery."""
+    # Going through the deliveries takes long, and hardly any run needs it.
+    if all(record.done <= record.acknowledged + record.automatic for record in history.records.values()):
+        return set()
+    ledger = history.ledger
+    unanswered = [
+        delivery
+        for delivery in ledger.deliveries()
+        if delivery.result == Kind.FINISHED and not delivery.acked_early and delivery.end in _NO_ANSWER
+    ]
+    ends: dict[tuple[str, str], list[float]] = {}
+    for span in ledger.spans(unanswered):
+        ends.setdefault((span.task_id, span.worker), []).append(span.ended - history.zero)
+    identities = set()
+    for span in history.spans:
+        candidates = ends.get((span.task_id, span.worker), [])
+        if span.how == "finished" and any(math.isclose(span.ended, end, abs_tol=1e-9) for end in candidates):
+            identities.add(id(span))
+    return identities

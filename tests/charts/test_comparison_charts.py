@@ -166,6 +166,8 @@ def test_an_invalid_ideal_time_is_refused(ideal):
 def bars_by_colour(chart):
     counts = {}
     for bars in chart.axes[0].collections:
+        if bars.get_label() == "running":
+            continue
         colour = to_hex(bars.get_facecolor()[0])
         counts[colour] = counts.get(colour, 0) + len(bars.get_paths())
     return counts

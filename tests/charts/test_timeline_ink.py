@@ -29,6 +29,9 @@ def simulated(seconds, delays):
 def ink(chart, palette=SERIES[:2]):
     """Return the area that each of two colors covers, in seconds times the panel's vertical unit."""
     (panel,) = chart.axes
+    # The lines between tasks lie on top of the ink, and don't look like gaps in it.
+    for divider in panel.lines:
+        divider.set_visible(False)
     picture = np.asarray(Image.open(io.BytesIO(chart.png())).convert("RGB")) / 255
     left, bottom, right, top = np.rint(panel.bbox.extents).astype(int)
     pixels = picture[::-1][bottom:top, left:right].reshape(-1, 3)

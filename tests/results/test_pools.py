@@ -128,7 +128,7 @@ def test_no_bar_of_a_timeline_covers_another(as_comparison):
     bars = [
         path.get_extents()
         for drawn in collections
-        if type(drawn) is PolyCollection
+        if type(drawn) is PolyCollection and drawn.get_label() != "running"
         for path in drawn.get_paths()
     ]
     assert len(bars) == 8
