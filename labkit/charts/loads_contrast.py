@@ -7,11 +7,11 @@ from typing import NamedTuple
 
 from labkit.base.words import called, duration, listed
 from labkit.charts import loads_findings, loads_peaks
-from labkit.charts.chart_input import run_names
 from labkit.charts.loads_run import RunLoads
 from labkit.loads import patterns
 from labkit.loads.curve import Peak, highest
 from labkit.results import cost
+from labkit.results.phrases import quoted
 
 MIN_SAVING = 0.05  # of the cost
 MIN_LONGER_WAIT = 1.15  # times as long
@@ -36,8 +36,7 @@ def teams_differ(runs: Sequence[RunLoads]) -> bool:
 
 def title(runs: Sequence[RunLoads]) -> str:
     """Return the most telling difference that the picture of these runs shows."""
-    names = run_names([run.run for run in runs])
-    named = [_Named(f"“{name}”", run) for name, run in zip(names, runs, strict=True)]
+    named = [_Named(quoted(run.run.name or f"run {number}"), run) for number, run in enumerate(runs, 1)]
     visible = [entry for entry in named if not entry.run.automatic]
     return (
         _scaler_mistake(named)

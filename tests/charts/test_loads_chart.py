@@ -15,10 +15,11 @@ from support.sampled_runs import (
     no_limit,
     prefetch_one,
     sampled,
+    swamped,
 )
 
 from labkit import charts
-from labkit.charts.loads_panel import BRIEF, NO_DATA
+from labkit.charts.loads_marks import BRIEF, NO_DATA
 from labkit.ledger.notices import NoticeKind
 from labkit.loads import Load, Loads, Sample
 from labkit.loads.loads import Depth
@@ -55,13 +56,25 @@ def test_totals_appear_only_where_the_curves_do_not_tell_the_story(run, totals):
 @pytest.mark.parametrize(
     ("run", "title"),
     [
-        (no_limit, "For 75% of the sampled time, Ada had several tasks and Ben none"),
+        (no_limit, "Ben ran out of tasks about 6 s before Ada"),
         (automatic, "With auto_ack, RabbitMQ delivered 10 tasks and kept none"),
         (crash, "Ben disconnected, and 4 tasks were redelivered to Ada"),
         (prefetch_one, "The backlog stayed in the queue: no worker held more than 1 task"),
-        (lambda: [no_limit(), prefetch_one()], "Peak load: 8 with “no limit” and 1 with “prefetch 1”"),
-        (lambda: [prefetch_one(), no_limit()], "Peak load: 1 with “prefetch 1” and 8 with “no limit”"),
-        (lambda: [no_limit(), no_limit()], "No worker held more than 8 tasks at a time in either run"),
+        (
+            lambda: sampled(Ada=[5, 5, 5, 5, 5, 5], Ben=[1, 0, 0, 0, 0, 1]),
+            "Tasks piled up at Ada while Ben had none",
+        ),
+        (
+            lambda: [no_limit(), prefetch_one()],
+            "Tasks waited in the queue with “prefetch 1”, but piled up at the workers with “no limit”",
+        ),
+        (
+            lambda: [sampled("even", Ada=[4] * 6, Ben=[4] * 6), swamped()],
+            "Tasks piled up at Ada with “random”, while “even” spread them more evenly",
+        ),
+        (lambda: [no_limit(), no_limit()], "In both runs, tasks piled up at the workers"),
+        (lambda: [prefetch_one()] * 3, "In every run, most waiting tasks stayed in the queue"),
+        (lambda: [sampled(Ada=[1] * 6)] * 2, "No worker held more than 1 task at a time in either run"),
         (lambda: sampled(Ada=[3] * 6, Ben=[2] * 6), "No worker held more than 3 tasks at a time"),
         (lambda: sampled(Ada=[1] * 6), "Ada held up to 1 task at a time"),
         (lambda: sampled(Ada=[0] * 6), "RabbitMQ never reported a worker holding a task"),
@@ -94,13 +107,6 @@ def test_a_worker_whose_tasks_the_api_missed_is_not_shown_as_idle():
     assert labels(chart.axes[0], "Ben") == []
     assert list(heights(chart.axes[0], BRIEF, 4.5)) == ["Ben"]
     assert "Ben" not in chart.title
-
-
-def test_scattered_pauses_are_added_up_without_the_time_that_has_no_data():
-    run = sampled(Ada=[1, 0, 1, 0, 1, SILENT, SILENT, 1, 0, 1, 0, 1], Ben=[1] * 6 + [0] * 6, Cleo=[9] * 12)
-    (panel,) = charts.loads(run).axes
-    shares = [re.findall(r"\d+%", " ".join(labels(panel, name))) for name in ("Ada", "Ben", "Cleo")]
-    assert shares == [["40%"], [], []]
 
 
 def test_a_prefetch_limit_makes_a_missed_peak_exact():
@@ -207,9 +213,9 @@ def test_a_worker_that_never_reported_got_nothing_if_the_others_got_everything()
     )
 
 
-def test_a_short_run_is_compared_only_if_the_api_reported_some_load():
-    assert charts.loads([no_limit(), sampled("short", Ada=[0, 1])]).title.endswith("1 with “short”")
-    assert "short" not in charts.loads([no_limit(), sampled("short", Ada=[0, 0])]).title
+def test_a_run_that_was_too_short_for_the_api_has_no_say_in_the_title():
+    chart = charts.loads([no_limit(), sampled("short", Ada=[0, 0], Ben=[0, 0])])
+    assert "short" not in chart.title and "both" not in chart.title
 
 
 @pytest.mark.parametrize(

@@ -12,11 +12,9 @@ from support.load_picture import axes_share, baselines, drawn_at, labels, row_of
 from support.sampled_runs import automatic, crash, crowd, no_limit, prefetch_one, sampled, swamped
 
 from labkit import charts
-from labkit.charts.loads_scale import common_scale
+from labkit.charts.loads_scale import RowNeed, common_scale
 from labkit.errors import UsageError
 from labkit.loads import Load, Loads
-from labkit.loads.curve import Curve
-from labkit.loads.rows import Row
 
 STRATEGIES = [
     "round-robin",
@@ -38,17 +36,18 @@ def test_the_axes_take_at_least_half_of_the_figure(runs, compact):
     assert axes_share(charts.loads(runs(), compact=compact)) >= 0.5
 
 
-def test_a_backlog_at_the_workers_and_one_in_the_queue_have_the_same_readable_scale():
+def test_a_backlog_at_the_workers_and_one_in_the_queue_have_the_same_rows():
     chart = charts.loads([no_limit(), prefetch_one()])
     left, right = chart.axes
     assert (left.get_xlim(), left.get_ylim()) == (right.get_xlim(), right.get_ylim())
     assert left.bbox.intervaly == pytest.approx(right.bbox.intervaly)
     assert [drawn_at(panel, 2.5) for panel in chart.axes] == [[0, 8, 8], [13, 1, 1]]
-    assert task_pixels(chart) >= 12
+    assert not right.get_yticklabels(minor=True), "the names on the left serve both panels"
+    assert task_pixels(chart) >= 9
 
 
 def test_six_strategies_keep_their_names_and_share_one_numbered_axis():
-    chart = charts.loads(six())
+    chart = charts.loads(six(), style="areas")
     first, *others = chart.axes
     assert [" ".join(panel.get_title("left").split()) for panel in chart.axes] == STRATEGIES
     assert all(panel.bbox.y0 == first.bbox.y0 and not panel.get_yticklabels() for panel in others)
@@ -61,18 +60,11 @@ def test_six_strategies_keep_their_names_and_share_one_numbered_axis():
     assert list(of_ada) == pytest.approx(list(of_ada.values()))
 
 
-def test_a_backlog_of_10000_does_not_flatten_the_workers():
-    chart = charts.loads(sampled(Ada=[1] * 8, Ben=[0] * 8, ready=[10_000] * 8))
-    assert task_pixels(chart) >= 12
-    assert labels(chart.axes[0], "shared queue (rescaled)") == ["10,000"]
-
-
-def test_of_50_workers_the_most_loaded_get_a_row_and_the_rest_are_added_up():
-    (panel,) = charts.loads(crowd(50)).axes
-    _, *named, others = baselines(panel)
-    assert named == [f"worker-{number}" for number in range(45, 50)]
-    assert str(sum(range(45))) in labels(panel, others)
-    assert drawn_at(panel, 2.5)[-2:] == [49, 49], "the sum doesn't tower over the workers"
+def test_areas_have_one_scale_and_a_row_for_every_worker_if_they_are_asked_for():
+    (panel,) = charts.loads(crowd(30), style="areas").axes
+    assert drawn_at(panel, 2.5)[6:] == list(range(5, 30)), "lower loads get the minimum thickness"
+    (panel,) = charts.loads(sampled(Ada=[500] * 8, ready=[10_000] * 8), style="areas").axes
+    assert drawn_at(panel, 3.5) == [10_000, 500]
 
 
 def test_one_message_is_visible_next_to_a_thousand_without_going_below_zero():
@@ -96,23 +88,15 @@ def test_a_title_gives_no_peak_for_a_load_that_the_api_cannot_see():
 
 
 @settings(max_examples=150, derandomize=True, deadline=None)
-@given(
-    st.lists(
-        st.tuples(st.sampled_from(["queue", "worker", "others"]), st.integers(0, 10**7)),
-        min_size=1,
-        max_size=12,
-    ),
-    st.floats(0.5, 8),
-)
-def test_every_peak_fits_into_its_row_and_all_workers_have_one_scale(peaks, height):
-    rows = [Row("a name", kind, ready=[Curve([1], [peak])]) for kind, peak in peaks]
-    scale = common_scale([rows], height, line=0.22)
+@given(st.lists(st.integers(0, 10**7), min_size=1, max_size=12), st.floats(0.5, 8))
+def test_every_peak_fits_into_its_row_and_all_rows_have_one_scale(peaks, height):
+    scale = common_scale([RowNeed(peak) for peak in peaks], height, line=0.22)
     assert sum(band.height for band in scale.bands) == pytest.approx(height)
-    for row, band in zip(rows, scale.bands, strict=True):
-        assert row.total.peak * band.unit < band.height
-        assert band.unit == scale.unit or row.kind != "worker"
+    for peak, band in zip(peaks, scale.bands, strict=True):
+        assert peak * band.unit < band.height
+        assert band.unit == scale.unit
     highest = max(band.top * band.unit for band in scale.bands)
-    assert highest > height / 100 or not any(peak for _, peak in peaks)
+    assert highest > height / 100 or not any(peaks)
 
 
 def test_it_draws_on_the_callers_axes_in_the_callers_style():

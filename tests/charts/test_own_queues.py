@@ -14,10 +14,11 @@ from labkit import charts
 from labkit.charts import loads_findings
 from labkit.charts.chart_input import ChartInput
 from labkit.charts.loads_panel import OWN, UNACKED
+from labkit.charts.loads_run import RunLoads
 from labkit.errors import SavedRunError
 from labkit.loads import Loads
 from labkit.loads.loads import Depth, QueueSample
-from labkit.loads.rows import queue_rows, worker_rows
+from labkit.loads.rows import queue_rows, worker_row
 from labkit.loads.series import LoadSeries
 from labkit.results.run import Run
 
@@ -30,13 +31,15 @@ def with_queues(run, queues_at):
 
 
 def test_an_own_queue_is_drawn_on_top_of_the_unacknowledged_messages():
-    chart = charts.loads(swamped())
-    (panel,) = chart.axes
+    (panel,) = charts.loads(swamped()).axes
     assert list(baselines(panel)) == ["Ada", "Ben"]
     assert heights(panel, UNACKED, 3.5) == {"Ada": 1}
     assert heights(panel, OWN, 3.5) == {"Ada": 9}
-    assert re.findall(r"\d+", chart.title) == ["9"]
-    assert re.findall(r"≥?\d+(?= with)", charts.loads([swamped(), prefetch_one()]).title) == ["≥9", "1"]
+
+
+def test_the_legend_explains_both_kinds_of_ready_messages():
+    chart = charts.loads([swamped(), prefetch_one()])
+    assert {"ready", OWN.label} <= set(words(chart))
 
 
 def test_what_is_stranded_in_an_own_queue_stays_in_its_workers_row():
@@ -82,7 +85,7 @@ def test_a_run_without_a_record_of_its_queues_claims_nothing_about_them():
     chart = charts.loads(replace(swamped(), loads=Loads.from_dict(saved)))
     assert drawn_at(chart.axes[0], 3.5) == [8, 1, 0]
     assert not re.search("shared|own queue|no load|backlog", " ".join([*words(chart), chart.sentence]))
-    assert "unacknowledged" in chart.title
+    assert "load" not in chart.title
 
 
 def test_a_saved_run_keeps_its_queues_and_damaged_ones_are_refused(tmp_path):
@@ -96,20 +99,19 @@ COUNTS = st.lists(st.integers(0, 30), min_size=6, max_size=6)
 
 
 @settings(max_examples=60, derandomize=True, deadline=None)
-@given(st.lists(st.tuples(COUNTS, st.none() | COUNTS), min_size=2, max_size=14), COUNTS, st.integers(2, 10))
-def test_the_rows_hold_every_message_once_and_a_title_names_the_highest_load(workers, ready, max_rows):
+@given(st.lists(st.tuples(COUNTS, st.none() | COUNTS), min_size=2, max_size=14), COUNTS)
+def test_the_rows_hold_every_message_once_and_a_title_names_the_highest_load(workers, ready):
     held = {f"w{number}": counts for number, (counts, _) in enumerate(workers)}
     own = {f"w{number}": counts for number, (_, counts) in enumerate(workers) if counts}
     run = sampled(ready=ready, own=own, **held)
     series = LoadSeries(run.loads)
-    (rows,) = worker_rows([series], list(held), max_rows)
-    assert len(rows) <= max_rows
+    rows = [worker_row(series, name) for name in held]
     drawn = zip(*(row.total.values for row in queue_rows([series])[0] + rows), strict=True)
     assert list(map(sum, drawn)) == [sum(sample.api_depth) for sample in run.loads.samples]
     otherwise = ready if len(held) - len(own) == 1 else [0] * 6
     peaks = {name: max(map(sum, zip(held[name], own.get(name, otherwise), strict=True))) for name in held}
     assert max(row.total.peak for row in rows if row.kind == "worker") == max(peaks.values())
-    title = loads_findings.finding(ChartInput("", run), series)
+    title = loads_findings.finding(RunLoads(ChartInput("", run), series))
     if match := re.match(r"(w\d+)'s load reached at least (\d+)", title):
         assert int(match[2]) == peaks[match[1]] == max(peaks.values())
     assert not (own and "more than" in title)

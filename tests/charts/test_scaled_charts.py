@@ -14,7 +14,8 @@ from support.sampled_runs import prefetch_one
 from labkit import charts
 from labkit.charts.comparison_frame import as_comparison
 from labkit.charts.comparison_totals import draw_totals
-from labkit.charts.loads_panel import NO_DATA, UNACKED
+from labkit.charts.loads_marks import NO_DATA
+from labkit.charts.loads_panel import UNACKED
 from labkit.charts.target import Target
 from labkit.charts.team_marks import RUNNING, STARTING
 
@@ -102,8 +103,8 @@ def test_nothing_overlaps_when_the_scaler_flaps(workers, rounds, compact):
             assert width <= 2 or height <= 0.3 * min(box.height, other_box.height), (text, other)
         assert chart.axes[0].lines
         for line in chart.axes[0].lines:
-            pixels = line.get_transform().transform(line.get_xydata())[:, 0]
-            assert min(pixels[1:] - pixels[:-1]) >= 0.99 * line.get_markersize() * chart.dpi / 72
+            for point, other in combinations(line.get_transform().transform(line.get_xydata()), 2):
+                assert max(abs(point - other)) >= 0.99 * line.get_markersize() * chart.dpi / 72
         assert str(workers * rounds) in chart.title
 
 

@@ -1,9 +1,11 @@
 """Check that a core experiment lasts long enough for its load chart, and that the chart tells the truth about it."""
 
 from labkit import charts
+from labkit.charts.loads_marks import REALLY_HELD
 from labkit.loads.series import LoadSeries
 from labkit.results.run import Run
 from support import undecided
+from support.chart_text import words
 from support.kernels import run_silently
 from support.load_claims import contradictions
 from support.load_picture import axes_share, labels, task_pixels
@@ -36,10 +38,13 @@ def check_load_chart(number, client, folder, machine):
         assert machine.busy, (hatched, peaks_are_known)  # a busy broker collects its statistics late
         undecided.note_cell(CHART_CELL)
     chart = charts.loads(runs)
-    assert task_pixels(chart) >= 12
+    # Two runs share their rows, so the queue's backlog and the workers' take room in both panels.
+    assert task_pixels(chart) >= (12 if len(runs) == 1 else 8)
     assert axes_share(chart) >= 0.5
     if number == "01" and peaks_are_known:
         assert [labels(chart.axes[0], name)[-1] for name in ("Ada", "Ben")] == ["4 delivered"] * 2
+    if number == "02":
+        assert REALLY_HELD.label in words(chart)
     if number == "03":
         (course,) = series
         ada, ben = (runs[0].ledger.worker_records()[name] for name in ("Ada", "Ben"))

@@ -8,7 +8,7 @@ from labkit import charts
 from labkit.ledger import Kind
 from labkit.loads.curve import periods
 from labkit.loads.series import LoadSeries
-from support.load_picture import labels
+from support.load_picture import is_heat_map, labels
 
 DELIVERIES = (Kind.DELIVERED, Kind.REDELIVERED)
 ANSWERS = (Kind.ACKNOWLEDGED, Kind.REQUEUED, Kind.REJECTED, Kind.DEAD_LETTERED)
@@ -104,7 +104,7 @@ def curve_claims(run, record):
 def _total_claims(chart, record):
     """Yield each total in or beside a worker's row, as it is drawn."""
     (panel, *_) = chart.axes
-    if not panel.get_yticklabels(minor=True):
+    if not panel.get_yticklabels(minor=True) or is_heat_map(panel):
         return
     for name in record.workers:
         text = " ".join(labels(panel, name)).replace(",", "")
@@ -128,14 +128,22 @@ def _title_is_true(title, record):
     raise AssertionError(f"No check is known for the title {title!r}.")
 
 
-def _is_uneven(record, percent, busy, idle, least):
+def _is_uneven(record, busy, idle, least):
     busy, idle = ([name] if name in record.workers else record.workers for name in (busy, idle))
-    possible = [
-        seconds
-        for time, seconds in record.sampled_at.items()
-        if record.allows_uneven(time, busy, idle, int(least != "none"))
-    ]
-    return 0 < int(percent) <= math.ceil(100 * sum(possible) / sum(record.sampled_at.values()))
+    return any(record.allows_uneven(time, busy, idle, int(least != "none")) for time in record.sampled_at)
+
+
+def _is_early_finish(record, first, seconds, last):
+    first_end, last_end = (max(until for _, until in record.holds[name]) for name in (first, last))
+    # The API may never have reported the end of the last task.
+    real = min(last_end, max(record.sampled_at)) - first_end
+    return real > 0 and abs(real - int(seconds)) <= LAG + SAMPLE_INTERVAL + record.transit
+
+
+def _is_unseen(record, names, count):
+    named = [name for name in re.split(", | and ", names) if name in record.workers] or record.workers
+    workers = [record.workers[name] for name in named if record.workers[name].automatic]
+    return {worker.most_held for worker in workers} == {int(count)}
 
 
 def _is_handover(record, gone, count, heirs):
@@ -171,7 +179,9 @@ def _are_totals(record, text):
 
 
 TITLES = {
-    r"For (\d+)% of the sampled time, (.+) had several tasks and (.+) (none|at most one)": _is_uneven,
+    r"Tasks piled up at (.+) while (.+) had (none|at most one)": _is_uneven,
+    r"(.+) ran out of tasks about (\d+) s before (.+)": _is_early_finish,
+    r"RabbitMQ reported 0 while (.+) held up to (\d+) tasks?(?: each)?": _is_unseen,
     r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
     r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept none": _is_automatic,
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,

@@ -2,9 +2,10 @@
 
 import itertools
 
-from matplotlib.collections import PolyCollection
+from matplotlib.collections import PathCollection, PolyCollection
 
-from labkit.charts.loads_panel import NO_DATA, OWN, READY, UNACKED
+from labkit.charts.loads_marks import NO_DATA, READY
+from labkit.charts.loads_panel import OWN, UNACKED
 
 NOTEBOOK_WIDTH = 848  # pixels that JupyterLab gives a chart at 1280 by 720, with the file browser open
 
@@ -48,6 +49,35 @@ def labels(panel, row):
     """Return the texts in and beside this row, from left to right."""
     texts = sorted(panel.texts, key=lambda text: text.get_position())
     return [text.get_text() for text in texts if row_of(panel, text.get_position()[1]) == row]
+
+
+def is_heat_map(panel):
+    return panel.yaxis_inverted()
+
+
+def cells_at(panel, second):
+    """Return the legend's label for each worker's cell of a heat map at this time, from the top; None if it's blank."""
+    cells = [None] * round(panel.get_ylim()[0])
+    for boxes in panel.collections:
+        if isinstance(boxes, PathCollection) and boxes.get_label() != "brief tasks":
+            for (start, top), _, (end, _), *_ in boxes.get_paths()[0].vertices.reshape(-1, 5, 2):
+                if start <= second < end and top >= 0:
+                    cells[int(top)] = boxes.get_label()
+    return cells
+
+
+def strip_at(panel, second):
+    """Return the number of ready messages in a heat map's only strip at this time, read off the first panel's axis."""
+    first = panel.figure.axes[0]
+    ticks = zip(first.get_yticks(), first.get_yticklabels(), strict=True)
+    top, peak = next(((y, int(label.get_text().replace(",", ""))) for y, label in ticks if y < 0), (0, 0))
+    for path in (
+        path for areas in panel.collections if areas.get_label() == "ready" for path in areas.get_paths()
+    ):
+        edges = itertools.pairwise(path.vertices)
+        if levels := [y for (x, y), (to, _) in edges if min(x, to) <= second < max(x, to)]:
+            return peak * (max(levels) - min(levels)) / (max(levels) - top)
+    return 0
 
 
 def task_pixels(chart):

@@ -10,8 +10,8 @@ import pytest
 from support.recorded_api import recording, replay
 from support.simulated_api import TICK, Message, SimulatedSystem, Worker
 
-from labkit import charts
 from labkit.watch import causes, report_files, summary
+from labkit.watch.chart import watch_chart
 from labkit.watch.uneven_symptoms import SKEWED_ROUTING, SLOW_SHARD
 
 pytestmark = pytest.mark.slow  # the tests share replays that take several seconds each
@@ -110,7 +110,7 @@ def test_the_finding_the_json_and_the_charts_title_have_the_same_number():
     (watch,) = watches_of("sometimes_long")
     queues = json.loads(report_files.as_json(watched(0).sampler))["queues"]
     shares = {queue["vhost"]: queue["uneven_load"]["share"] for queue in queues if queue["uneven_load"]}
-    titles = f"{watch.findings[0].title} {charts.loads(watch.loads).title}"
+    titles = f"{watch.findings[0].title} {watch_chart(watch).title}"
     assert re.findall(r"(\d+)%", titles) == [str(round(100 * shares["sometimes_long"]))] * 2
     assert 0.4 < shares["sometimes_long"] < 0.9
     assert shares["healthy_rarely_long"] == 0

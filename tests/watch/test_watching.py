@@ -4,6 +4,7 @@ import csv
 import json
 import re
 import sys
+from collections import Counter
 from dataclasses import replace
 from types import SimpleNamespace
 from urllib.parse import quote
@@ -12,7 +13,7 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from support.command_line import labkit_here
-from support.load_picture import baselines, drawn_at, labels
+from support.load_picture import cells_at, drawn_at
 from support.recorded_api import NAMES, RecordedApi, fake_api, made_up_broker, recording, replay
 from support.servers import Server, saying
 from support.simulated_api import channel, report
@@ -242,12 +243,11 @@ def test_the_title_of_the_chart_is_the_most_important_finding():
     assert watch_chart(sampler.watch).title == f"ttl_drops: {sampler.watch.findings[0].title}"
 
 
-def test_the_chart_of_a_large_pool_shows_the_highest_loads_and_adds_up_the_rest():
+def test_the_chart_of_a_large_pool_has_a_row_for_every_worker():
     channels = [channel(f"w{held}", port=held, held=held, delivered=held, prefetch=0) for held in range(200)]
     (panel,) = watch_chart(watched([report(*channels)] * 4)).axes
-    _, *named, others = baselines(panel)
-    assert named == [f"w{held}" for held in range(195, 200)]
-    assert labels(panel, others) == [f"{sum(range(195)):,}"]
+    cells = Counter(cells_at(panel, 5))
+    assert cells == {"0": 1, "1": 1, "2": 1, "3–5": 3, "6–10": 5, "11–20": 10, "21–50": 30, "51–199": 149}
 
 
 def test_four_shards_are_in_one_chart_even_if_their_workers_have_the_same_name():

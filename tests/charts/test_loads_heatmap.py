@@ -1,0 +1,249 @@
+"""The load chart of a large team is a heat map with the API's numbers, and its title is true of them."""
+
+import re
+from itertools import pairwise
+
+import pandas
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from matplotlib.figure import Figure
+from support.chart_text import text_problems, words
+from support.color_vision import contrast, worst_distance
+from support.generated_comparisons import SIZES, generated
+from support.load_picture import cells_at, drawn_at, is_heat_map, strip_at
+from support.made_up_shifts import Turn, returning, scaled_run
+from support.sampled_runs import GONE, SILENT, crowd, no_limit, prefetch_one, sampled
+from support.simulated_runs import simulated, workload
+
+from labkit import charts
+from labkit.charts import colours, loads_contrast
+from labkit.charts.comparison_frame import inputs_of
+from labkit.charts.loads_marks import REALLY_HELD, RUN_ENDED
+from labkit.charts.loads_run import RunLoads
+from labkit.charts.strategy_lines import run_colors
+from labkit.errors import UsageError
+from labkit.loads.levels import DARK_SHADES, MAX_LEVELS, SHADES, level_labels, level_limits, level_of
+from labkit.results.comparison import Comparison
+
+
+def covers(label, load):
+    """Return True if a level such as "3–5" includes this load."""
+    ends = [int(end) for end in label.replace(",", "").split("–")]
+    return ends[0] <= load <= ends[-1]
+
+
+def shapes(panel, style):
+    return [
+        path.vertices
+        for drawn in panel.collections
+        if drawn.get_label() == style.label
+        for path in drawn.get_paths()
+    ]
+
+
+def with_automatic_acks(workers):
+    """Return a generated run with automatic acknowledgement."""
+    results = (result for seed in range(20) for result in generated(seed, 8, workers))
+    return next(result for result in results if "auto-ack" in result.name and not result.lost).run
+
+
+@pytest.mark.parametrize(
+    ("runs", "expected"),
+    [
+        (lambda: [no_limit(), prefetch_one()], False),
+        (lambda: crowd(6), False),
+        (lambda: sampled(Ada=[500] * 6, Ben=[400] * 6), False),
+        (lambda: crowd(7), True),
+        (lambda: [no_limit()] * 5, True),
+        (lambda: sampled(Ada=[1] * 6, Ben=[0] * 6, ready=[10_000] * 6), True),
+    ],
+)
+def test_the_form_follows_the_size_of_the_runs(runs, expected):
+    assert is_heat_map(charts.loads(runs()).axes[0]) == expected
+
+
+def test_a_style_overrides_the_choice_and_an_unknown_one_is_refused():
+    assert cells_at(charts.loads(no_limit(), style="heatmap").axes[0], 6.5) == ["3–5", "0"]
+    with pytest.raises(UsageError) as caught:
+        charts.loads(no_limit(), style="heat map")
+    assert caught.value.field == "style"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("seed", "size"), list(enumerate(SIZES)))
+def test_a_generated_comparison_has_the_numbers_of_its_dataframes_and_no_text_problem(seed, size):
+    comparison = generated(seed, *size)
+    chart = charts.loads(comparison)
+    assert text_problems(chart) == []
+    assert text_problems(charts.loads(comparison, compact=True)) == []
+    checked = 0
+    for panel, result in zip(chart.axes, comparison, strict=True):
+        frame = result.run.loads.to_dataframe()
+        samples = list(frame[frame.seconds < result.makespan].groupby("seconds"))
+        for second, sample in samples[1 :: len(samples) // 4 + 1]:
+            loads = [None if pandas.isna(load) else load for load in sample.unacknowledged]
+            ready = sample.ready.iloc[0]
+            if not is_heat_map(panel):
+                # A load that would be too thin to see is drawn a little higher.
+                assert drawn_at(panel, second - 0.1)[1:] == pytest.approx(loads, abs=0.5)
+                continue
+            for cell, load in zip(cells_at(panel, second - 0.1), loads, strict=True):
+                assert cell in (None, "no data") if load is None else covers(cell, load)
+                checked += 1
+            if not pandas.isna(ready):
+                assert strip_at(panel, second - 0.1) == pytest.approx(ready, abs=0.06 * frame.ready.max())
+    assert checked or not is_heat_map(chart.axes[0])
+
+
+def test_missing_data_an_absent_worker_and_a_load_of_zero_look_different():
+    run = sampled(Ada=[0] * 8, Ben=[SILENT] * 8, Cleo=[2, 2, 2, *[GONE] * 5], Dan=[1] * 8)
+    chart = charts.loads(run, style="heatmap")
+    (panel,) = chart.axes
+    assert cells_at(panel, 5.5) == ["0", "no data", None, "1"]
+    assert panel.lines[0].get_xydata().tolist() == [[3, 2.5]]
+    assert {"0", "no data", "not running", "disconnected"} <= set(words(chart))
+
+
+def test_a_crash_is_marked_in_its_workers_row_at_the_recorded_time():
+    comparison = generated(4, 2, 39)
+    (fault,) = comparison.results[0].facts.faults
+    row = int(fault.worker.removeprefix("worker-")) - 0.5
+    for panel in charts.loads(comparison).axes:
+        assert panel.lines[0].get_xydata().tolist() == [[pytest.approx(fault.after), row]]
+
+
+def test_a_scalers_workers_start_run_and_are_killed_in_their_rows():
+    (panel,) = charts.loads(returning(), style="heatmap").axes
+    assert [cells_at(panel, second)[1] for second in (1.5, 5, 9, 10.5, 13)] == [
+        "starting",
+        "1",
+        None,
+        "starting",
+        "1",
+    ]
+    assert panel.lines[0].get_xydata().tolist() == [[6, 1.5]]
+
+
+def test_of_200_workers_each_has_a_row_and_the_most_loaded_one_has_its_name():
+    loads = {f"worker-{number}": [1] * 6 for number in range(1, 201)}
+    chart = charts.loads(sampled(**loads | {"worker-137": [40] * 6}))
+    (panel,) = chart.axes
+    assert cells_at(panel, 3.5) == ["1"] * 136 + ["21–40"] + ["1"] * 63
+    assert panel.bbox.height / 200 >= 4, "pixels in a row"
+    names = {
+        label.get_text(): y for y, label in zip(panel.get_yticks(), panel.get_yticklabels(), strict=True)
+    }
+    assert names["worker-137"] == 136.5
+    assert text_problems(chart) == []
+
+
+def test_a_heat_map_goes_on_the_callers_axes():
+    figure = Figure(figsize=(10, 5), layout="constrained")
+    left, right = charts.loads([crowd(16), crowd(12)], ax=figure.subplots(1, 2))
+    assert cells_at(left, 3.5) == ["3–5"] * 16
+    assert cells_at(right, 3.5) == ["3–5"] * 12 + [None] * 4
+
+
+@pytest.mark.parametrize("style", ["areas", "heatmap"])
+def test_the_end_of_a_run_is_the_end_of_its_last_task_and_not_its_last_sample(style):
+    comparison = generated(6, 3, 3)
+    for panel, result in zip(charts.loads(comparison, style=style).axes, comparison, strict=True):
+        ((bottom, top),) = shapes(panel, RUN_ENDED)
+        assert bottom[0] == top[0] == pytest.approx(result.makespan)
+        assert result.run.loads.samples[-1].time > result.makespan + 1
+
+
+def test_with_auto_ack_an_outline_has_what_each_worker_really_held_above_the_apis_zero():
+    run = with_automatic_acks(2)
+    chart = charts.loads(run)
+    (panel,) = chart.axes
+    tasks = run.to_dataframe()
+    second = 2.25
+    held = tasks[(tasks.published <= second) & (tasks.finished > second)].groupby("worker").size()
+    outlined = []
+    for outline in shapes(panel, REALLY_HELD):
+        outlined += [y - outline[0, 1] for (x, y), (to, _) in pairwise(outline) if x <= second < to]
+    assert outlined == pytest.approx(list(held)) and outlined
+    assert drawn_at(panel, second)[1:] == [0, 0]
+    assert REALLY_HELD.label in words(chart)
+    assert not shapes(charts.loads(run.loads).axes[0], REALLY_HELD), "without a record"
+
+
+def test_a_heat_map_keeps_the_apis_zero_below_the_outlines():
+    (panel,) = charts.loads(with_automatic_acks(8)).axes
+    assert set(cells_at(panel, 2.25)) == {"0"}
+    assert {int(outline[0, 1]) for outline in shapes(panel, REALLY_HELD)} == set(range(8))
+
+
+def test_a_heading_has_its_strategys_color():
+    comparison = generated(1, 5, 2)
+    headings = [panel._left_title.get_color() for panel in charts.loads(comparison).axes]
+    assert headings == run_colors([result.run for result in comparison])
+
+
+def test_the_caption_has_the_speeds_the_latency_and_the_faults():
+    about = {"latency": 0.025, "faults": [{"what": "crash", "worker": "worker-2", "after": 3}]}
+    result = simulated("a", workload(*[2.0] * 12), 3, speeds=[2, 1, 0.25], about=about)
+    caption = " ".join(text.get_text() for text in reversed(charts.loads(result.run).texts))
+    assert re.search(
+        r"12 tasks.*3 workers.* 2×, 1×, 0.25×.*25 ms.*worker-2 crashed after 3.0 s.*API", caption
+    )
+
+
+def test_the_title_of_teams_that_differ_weighs_the_cost_against_the_wait():
+    scaled = scaled_run([Turn(1, 4, task=1, done=8), Turn(2, 4, task=2, done=8)], "scaled")
+    fixed = scaled_run(
+        [Turn(1, 1, task=1, done=5), Turn(2, 1, task=2, done=5), Turn(3, 1), Turn(4, 1)], "large"
+    )
+    chart = charts.loads([fixed, scaled])
+    assert re.findall(r"\b[\d.]+", chart.title) == ["50", "4.0", "1.0"]
+    assert {"10", "20", "4.0 s", "1.0 s"} <= set(words(chart))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(25))
+def test_a_title_names_only_runs_whose_samples_bear_it_out(seed):
+    drawn = generated(seed, 2 + seed % 5, 2 + seed % 7)
+    comparison = Comparison(tuple(result for result in drawn if "auto-ack" not in result.name))
+    title = loads_contrast.title([RunLoads(run) for run in inputs_of(comparison)])
+    queued = {}
+    piled = {}
+    gaps = {}
+    for result in comparison:
+        samples = result.run.loads.to_dataframe().dropna(subset="unacknowledged").groupby("seconds")
+        queued[result.name] = samples.ready.max().sum()
+        piled[result.name] = samples.unacknowledged.agg(lambda loads: (loads - 1).clip(lower=0).sum()).sum()
+        highest = samples.unacknowledged.max()
+        gaps[result.name] = (highest - samples.unacknowledged.min())[highest > 0].mean()
+    if match := re.fullmatch("Tasks waited in the queue with (.*), but piled up at the workers (.*)", title):
+        in_queue, at_workers = (re.findall("“(.*?)”", part) for part in match.groups())
+        assert all(queued[name] > piled[name] for name in in_queue)
+        assert all(piled[name] > queued[name] for name in at_workers or piled.keys() - in_queue)
+    elif "more evenly" in title:
+        worst, best = re.findall("“(.*?)”", title)
+        assert gaps[worst] == max(gaps.values()) > gaps[best] == min(gaps.values())
+    elif "piled up" in title:
+        assert all(piled[name] > queued[name] for name in piled)
+    else:
+        assert "“" not in title
+
+
+@settings(max_examples=200, derandomize=True, deadline=None)
+@given(st.integers(1, 10**7), st.data())
+def test_every_load_up_to_the_peak_has_a_level_whose_label_includes_it(peak, data):
+    limits = level_limits(peak)
+    load = data.draw(st.integers(1, peak))
+    assert limits[0] == 1 and len(limits) <= MAX_LEVELS
+    assert covers(level_labels(limits)[level_of(load, limits)], load)
+
+
+def test_loads_of_1_2_5_20_and_100_have_different_levels():
+    assert len({level_of(load, level_limits(100)) for load in (1, 2, 5, 20, 100)}) == 5
+
+
+@pytest.mark.parametrize(("shades", "page"), [(SHADES, colours.PAPER), (DARK_SHADES, "#111111")])
+def test_a_higher_level_stands_out_more_and_differs_for_color_blind_readers(shades, page):
+    contrasts = [contrast(shade, page) for shade in shades]
+    assert contrasts == sorted(contrasts)
+    assert min(worst_distance(lower, higher) for lower, higher in pairwise(shades)) >= 7
