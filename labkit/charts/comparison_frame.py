@@ -30,7 +30,7 @@ TEXT_LINE = 0.22  # the least room for a line of text
 TWO_LINES = 0.46
 WRAPPED_NAME_WIDTH = 1.9
 NAME_WIDTH = 2.6
-WORKLOAD_WIDTH = 4.2
+WORKLOAD_WIDTH = 6.0
 FOOTNOTE_MARGIN = 0.4
 
 ComparedRuns: TypeAlias = Comparison | Sequence[Result] | Runs

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from statistics import fmean
 from typing import NamedTuple
 
@@ -48,6 +48,17 @@ class WorkerTotals(NamedTuple):
         return len(self.known) > 1 and (self.spread <= EVEN_SPREAD or self.difference <= 1)
 
 
+def shared_speeds(totals: Sequence[WorkerTotals]) -> dict[str, float]:
+    """Return each worker's speed if the speeds differ and every run agrees on them, or else nothing."""
+    speeds: dict[str, float] = {}
+    for team in totals:
+        for name in team.counts:
+            speed = team.run.facts.conditions.speeds.get(name)
+            if speed is None or speeds.setdefault(name, speed) != speed:
+                return {}
+    return speeds if len(set(speeds.values())) > 1 else {}
+
+
 def totals_title(totals: Sequence[WorkerTotals], verb: str) -> str:
     """Return how the most uneven strategy spread the tasks, and which one spread them evenly.
 
@@ -67,9 +78,10 @@ def totals_title(totals: Sequence[WorkerTotals], verb: str) -> str:
         is_general = len(totals) > 1 and all(team.is_even for team in active) and len(active) == len(totals)
         return "The tasks were spread about evenly" + (" with every strategy" if is_general else "")
     # A difference that follows the workers' speeds says more than a larger one that is mere luck.
-    by_speed = [team for team in uneven if _speed_effect(team, verb)]
+    speeds = shared_speeds(totals)
+    by_speed = [team for team in uneven if _speed_effect(team, speeds, verb)]
     extreme = max(by_speed or uneven, key=lambda team: team.spread)
-    finding = f"with {quoted(extreme.run.name)}, {_imbalance(extreme, verb)}"
+    finding = f"with {quoted(extreme.run.name)}, {_imbalance(extreme, speeds, verb)}"
     if even := [team for team in active if team.is_even]:
         fairest = min(even, key=lambda team: team.spread)
         how = "evenly" if fairest.difference <= 1 else "about evenly"
@@ -77,7 +89,7 @@ def totals_title(totals: Sequence[WorkerTotals], verb: str) -> str:
     return capitalized(finding)
 
 
-def _imbalance(team: WorkerTotals, verb: str) -> str:
+def _imbalance(team: WorkerTotals, speeds: Mapping[str, float], verb: str) -> str:
     """Return a clause about who got more tasks than whom."""
     counts = team.known
     highest = max(counts, key=counts.__getitem__)
@@ -89,12 +101,12 @@ def _imbalance(team: WorkerTotals, verb: str) -> str:
         return f"{idle:,} of {len(counts):,} workers {verb} no tasks"
     if event := _absence(team, lowest):
         others = fmean(count for name, count in counts.items() if name != lowest)
-        amount = plural(counts[lowest], "task")
+        amount = plural(counts[lowest], "task") if counts[lowest] else "no tasks"
         rest = "the others averaged" if len(counts) > 2 else f"{called(highest)} {verb}"
         return f"{called(lowest)}, which {event}, {verb} {amount}, while {rest} {others:,.0f}"
     if idle:
         return f"one worker {verb} no tasks"
-    if clause := _speed_effect(team, verb):
+    if clause := _speed_effect(team, speeds, verb):
         return clause
     return f"one worker {verb} {_more(counts[highest] / counts[lowest])} another"
 
@@ -106,9 +118,8 @@ def _absence(team: WorkerTotals, worker: str) -> str:
     return next((events[kind] for kind in kinds if kind in events), "")
 
 
-def _speed_effect(team: WorkerTotals, verb: str) -> str:
+def _speed_effect(team: WorkerTotals, speeds: Mapping[str, float], verb: str) -> str:
     """Return how the fastest workers compare with the slowest, or "" if speed made little difference."""
-    speeds = team.run.facts.conditions.speeds
     by_speed: dict[float, list[int]] = {}
     for name, count in team.known.items():
         if name in speeds:

@@ -14,16 +14,18 @@ from labkit.charts.colours import ALARM, GREY, INK, PALE, PAPER, TROUBLE
 from labkit.charts.comparison_frame import TWO_LINES, missing_label, row_names
 from labkit.charts.strategy_lines import run_colors
 from labkit.charts.text_metrics import SMALL, names_in, width_of
-from labkit.charts.worker_totals import WorkerTotals
+from labkit.charts.worker_totals import WorkerTotals, shared_speeds
 from labkit.results.comparison import Comparison
 
 CRASHED = Style("crashed", TROUBLE, marker="X")
 BAR_SHARE = 0.82  # of a worker's place in a row
 TALLEST_BAR = 0.86  # of a row's height
+MAX_ROOMY_ROWS = 8  # strategies for which a full-size chart grows taller
 NUMBERED_PREFIX = "worker-"
 
 # All in inches
 ROW_HEIGHT = 1.1
+ROOMY_ROW_HEIGHT = 0.55
 MIN_ROW_HEIGHT = 0.44  # a number fits either into a bar or above it
 NUMBER_HEIGHT = 0.21
 MAX_BAR_WIDTH = 0.9
@@ -33,7 +35,7 @@ MAX_NAME_WIDTH = 1.2
 
 def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotals], heading: str) -> Chart:
     """Fill a framed chart, and return it. Bars that are too narrow for a number get a range at the end of the row."""
-    speeds = _speeds(totals)
+    speeds = shared_speeds(totals)
     workers = worker_names([team.run for team in totals], [team.counts for team in totals])
     workers.sort(key=lambda name: -speeds.get(name, 0.0))
     top = max([1, *(count for team in totals for count in team.known.values())])
@@ -57,7 +59,9 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
     label = _name_workers(panel, workers, speeds, place_width)
     panel.head(heading, room, fontsize=SMALL)
     panel.foot(label, room)
-    chart.arrange(ROW_HEIGHT * len(totals), MIN_ROW_HEIGHT * len(totals))
+    is_tight = chart.compact or len(totals) > MAX_ROOMY_ROWS
+    min_row_height = MIN_ROW_HEIGHT if is_tight else ROOMY_ROW_HEIGHT
+    chart.arrange(ROW_HEIGHT * len(totals), min_row_height * len(totals))
 
     tasks_per_inch = pitch * len(totals) / panel.inches[1]
     half_width = min(BAR_SHARE, MAX_BAR_WIDTH / place_width) / 2
@@ -74,17 +78,6 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
             _mark_crashes(panel, places, floor)
         _write_notes(panel, len(workers), floor + top / 2, ranges[row], missing[row])
     return chart
-
-
-def _speeds(totals: Sequence[WorkerTotals]) -> dict[str, float]:
-    """Return each worker's speed if the speeds differ and every run agrees on them, or else nothing."""
-    speeds: dict[str, float] = {}
-    for team in totals:
-        for name in team.counts:
-            speed = team.run.facts.conditions.speeds.get(name)
-            if speed is None or speeds.setdefault(name, speed) != speed:
-                return {}
-    return speeds if len(set(speeds.values())) > 1 else {}
 
 
 def _widest(texts: Sequence[str]) -> float:
