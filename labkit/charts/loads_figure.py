@@ -25,7 +25,7 @@ from labkit.charts.text_metrics import fit, names_in, width_of
 FORMS: dict[str, type[Areas | HeatMap]] = {"areas": Areas, "heatmap": HeatMap}
 MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
 MIN_PANEL_WIDTH = 0.9
-MAX_GROWTH = 1.0
+MAX_GROWTH = 1.04  # which brings a comparison's compact chart to 400 pixels
 SCREEN_HEIGHT = 5.8  # a taller chart wouldn't fit in a notebook on a 720-pixel screen
 LEGEND: dict[str, Any] = {
     "frameon": False, "borderpad": 0, "borderaxespad": 0, "handlelength": 1.0, "handleheight": 0.9,

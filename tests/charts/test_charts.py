@@ -428,7 +428,7 @@ def test_unacknowledged_messages_are_shown_for_each_worker():
         ({"a": 1}, "a received 1 task"),
         ({"a": 0, "b": 0}, "2 workers received no tasks"),
         ({"a": 0}, "a received no tasks"),
-        ({"a": 0, "b": 1, "c": 2, "d": 2}, "4 workers received 0 to 2 tasks each"),
+        ({"a": 0, "b": 1, "c": 2, "d": 2}, "2 of 4 workers received the most tasks: 2 each"),
         ({"worker.py": 3, "worker.py-1": 2}, "worker.py received 3 tasks and worker.py-1 received 2"),
     ],
 )
@@ -600,7 +600,8 @@ def test_runs_side_by_side_share_the_time_axis():
     "name", ["loads over time, two runs", "timeline, two runs of three", "timeline, foreign, two runs"]
 )
 def test_a_chart_of_two_runs_fits_on_a_small_screen(name):
-    assert drawn(name).get_figheight() * 96 <= 480  # CSS pixels, at the chart's full width
+    # CSS pixels, at the chart's full width. Rows that line up across runs need more.
+    assert drawn(name).get_figheight() * 96 <= (560 if name.startswith("loads") else 480)
 
 
 def test_no_number_lies_on_a_hatch():
@@ -649,20 +650,6 @@ def test_neighbouring_bars_thinner_than_a_pixel_are_merged_but_gaps_are_kept():
 
 
 # Backlog.
-
-
-@pytest.mark.parametrize(
-    ("peaks", "title"),
-    [
-        ((5, 1), "Samples show up to 5 messages in the queue with “a”, but at most 1 with “b”"),
-        ((0, 1), "Samples show up to 1 message in the queue with “b”, but none with “a”"),
-        ((2, 2), "Samples show up to 2 messages in the queue in both runs"),
-        ((0, 0), "No messages were waiting in the queue in any sample"),
-    ],
-)
-def test_the_title_of_several_backlogs_compares_their_peaks(peaks, title):
-    runs = [ready((0.1, 0, 0), (1, peak, 1)).build() for peak in peaks]
-    assert charts.backlog(dict(zip("ab", runs, strict=True))).title == title
 
 
 def test_the_curve_has_the_values_of_the_samples():

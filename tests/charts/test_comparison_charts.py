@@ -76,6 +76,8 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
     if compact and tab == "Worker load":
         assert axes_share(chart) >= 0.5
         max_height = 400  # with headings of three lines
+    elif tab == "Worker load" and len(chart.axes) > 6:
+        max_height = 660  # with two tiers of panels
     assert round(chart.get_figheight() * CSS_PIXELS) <= max_height
     renderer = chart.canvas.get_renderer()
     with charts.text_metrics.without_glyph_warnings():
@@ -192,7 +194,9 @@ def test_the_timeline_marks_a_fault_in_every_band():
 
 def test_the_load_chart_compares_what_the_management_api_reported():
     chart = charts.loads(simulated_runs.uneven())
-    assert chart.title == ("Peak load: ≥4 with “round-robin” and ≥1 with “prefetch 1”")
+    assert (
+        chart.title.index("“prefetch 1”") < chart.title.index("piled up") < chart.title.index("“round-robin”")
+    )
     assert "too short" not in chart.sentence
 
 

@@ -43,7 +43,7 @@ def test_the_charts_of_a_comparison_are_converted():
     for chart in (verdict, timeline, load, *rest):
         assert "3,600×" in " ".join(words(chart))
     assert words(verdict).count("6.0 h") == words(timeline).count("6.0 h") == 2
-    assert ticks(timeline)["6 h"] == ticks(load)["6 h"] == pytest.approx(6)
+    assert ticks(timeline)["4 h"] == ticks(load)["4 h"] == pytest.approx(4)
 
 
 def test_runs_with_different_speed_ups_share_an_axis_in_real_time():
