@@ -129,7 +129,7 @@ def unseen_load(loads: RunLoads) -> str:
         return ""
     tasks = plural(max(peaks.values()), "task")
     if len(peaks) > 1 and len(set(peaks.values())) == 1:
-        return f"RabbitMQ reported 0 while {_names(loads.run, list(peaks))} held up to {tasks} each"
+        return f"RabbitMQ reported 0 while {_names(loads.run, list(peaks))} each held up to {tasks}"
     return f"RabbitMQ reported 0 while {called(max(peaks, key=lambda name: peaks[name]))} held up to {tasks}"
 
 

@@ -3,6 +3,7 @@
 import itertools
 import math
 import re
+from collections import Counter
 
 from labkit import charts
 from labkit.ledger import Kind
@@ -36,6 +37,7 @@ class Record:
             periods(series.times), *(curve.values for curve in series.workers.values()), strict=True
         )
         self.sampled_at = {end: end - start for (start, end), *loads in numbers if set(loads) - {None}}
+        self.unseen_peaks = _unseen_peaks(run.ledger)
         open_holds = {}
         for event in run.ledger.events():
             time = event.time - origin
@@ -76,6 +78,21 @@ class Record:
         return any(max(self.loads(name, *period, in_transit=True)) >= 2 for name in busy) and any(
             min(self.loads(name, *period)) <= at_most and not self.workers[name].automatic for name in idle
         )
+
+
+def _unseen_peaks(ledger):
+    """Return the most tasks that each worker had received and not yet finished, whatever it had acknowledged."""
+    held = Counter()
+    peaks = Counter()
+    for event in ledger.events():
+        if event.kind in DELIVERIES:
+            held[event.worker] += 1
+        elif event.kind in (Kind.FINISHED, Kind.FAILED):
+            held[event.worker] -= 1
+        elif event.kind in DEPARTURES:
+            held[event.worker] = 0
+        peaks[event.worker] = max(peaks[event.worker], held[event.worker])
+    return peaks
 
 
 def contradictions(run, transit=0.0):
@@ -142,8 +159,7 @@ def _is_early_finish(record, first, seconds, last):
 
 def _is_unseen(record, names, count):
     named = [name for name in re.split(", | and ", names) if name in record.workers] or record.workers
-    workers = [record.workers[name] for name in named if record.workers[name].automatic]
-    return {worker.most_held for worker in workers} == {int(count)}
+    return {record.unseen_peaks[name] for name in named if record.workers[name].automatic} == {int(count)}
 
 
 def _is_handover(record, gone, count, heirs):
@@ -181,7 +197,7 @@ def _are_totals(record, text):
 TITLES = {
     r"Tasks piled up at (.+) while (.+) had (none|at most one)": _is_uneven,
     r"(.+) ran out of tasks about (\d+) s before (.+)": _is_early_finish,
-    r"RabbitMQ reported 0 while (.+) held up to (\d+) tasks?(?: each)?": _is_unseen,
+    r"RabbitMQ reported 0 while (.+?)(?: each)? held up to (\d+) tasks?": _is_unseen,
     r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
     r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept none": _is_automatic,
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,
