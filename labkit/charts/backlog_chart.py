@@ -1,4 +1,4 @@
-"""``backlog``: show the ready and the unacknowledged messages of a queue over time."""
+"""``backlog``: show the ready and the unacknowledged messages of a queue over time, or compare several runs."""
 
 from __future__ import annotations
 
@@ -12,11 +12,13 @@ from matplotlib.ticker import MaxNLocator
 
 from labkit.base.words import plural
 from labkit.charts import colours
+from labkit.charts.backlog_overlay import FROM_SAMPLES, draw_overlay
+from labkit.charts.caption import caption_lines, setup_of
 from labkit.charts.chart import BROKER_DOWN, MIN_HEIGHT_SHARE, Chart, Panel, Size, Style
-from labkit.charts.chart_input import ChartInput, Runs, run_names, with_names
+from labkit.charts.chart_input import ChartInput, Runs
 from labkit.charts.colours import ALARM, DEEP_BLUE, DEEP_ORANGE, FAINT, GREY, PAPER, TROUBLE
-from labkit.charts.comparison_frame import headings_of, inputs_of
-from labkit.charts.target import AnyAxes, Surface, Target, render
+from labkit.charts.comparison_frame import FOOTNOTE_MARGIN, as_comparison, headings_of, inputs_of
+from labkit.charts.target import AnyAxes, Surface, Target, axes_in, render
 from labkit.charts.text_metrics import width_of
 from labkit.charts.time_scale import SHORT_TIME_LABEL, TIME_LABEL, TimeScale
 from labkit.charts.trouble_text import disconnects, trouble
@@ -44,11 +46,17 @@ def backlog(runs: Runs | Comparison, *, ax: AnyAxes, title: str | None = None) -
 def backlog(
     runs: Runs | Comparison, *, ax: object = None, title: str | None = None, figsize: Size | None = None
 ) -> object:
-    """Draw the number of ready and unacknowledged messages over time. Each dot is one sample from the broker.
+    """Draw the backlog over time.
+
+    For one run, the chart shows the ready and the unacknowledged messages, and each dot is one sample from the broker.
+
+    Several runs share one set of axes, with a line of unfinished tasks for each. These come from the exact record, so
+    they include the tasks that workers hold. A task that is never finished, such as a lost one, stays in the count.
 
     Args:
-        runs: A run, a comparison, or a list or dictionary of runs to draw one below the other on the same scale.
-        ax: The matplotlib axes to draw on, in your own style. For several runs, pass one for each.
+        runs: A run, a comparison, or a list or dictionary of runs.
+        ax: The matplotlib axes to draw on, in your own style. If you pass one for each of several runs, each gets the
+            chart of a single run, on the same scale.
         title: Your own title, or "" for none.
         figsize: The chart's width and height, in inches.
 
@@ -58,9 +66,17 @@ def backlog(
     Raises:
         UsageError: If an argument is invalid, or if you pass both ``ax`` and ``figsize``.
     """
+    if len(axes_in(ax)) == 1 and _is_overlay(runs):
+        return render(partial(draw_overlay, as_comparison(runs)), ax=ax, title=title, figsize=figsize)
     given = inputs_of(runs)
     draw = partial(_backlog, given, headings_of(runs, given))
     return render(draw, runs=len(given), ax=ax, title=title, figsize=figsize)
+
+
+def _is_overlay(runs: Runs | Comparison) -> bool:
+    if isinstance(runs, Comparison):
+        return len(runs) > 1 or not any(run.loads.samples for run in runs.runs)
+    return len(inputs_of(runs)) > 1
 
 
 def _backlog(given: list[ChartInput], names: list[str], target: Target) -> Surface:
@@ -75,31 +91,7 @@ def _backlog(given: list[ChartInput], names: list[str], target: Target) -> Surfa
         return target.empty(
             "There is no backlog to show", f"There are too few samples to draw a curve. {reason}"
         )
-    if len(courses) == 1:
-        return _draw(courses, courses[0].title(), courses[0].sentence(), names, target)
-    heads = [f"{name}: {course.title()}" for name, course in zip(names, courses, strict=True)]
-    text = " ".join(with_names(given, [course.sentence() for course in courses]))
-    return _draw(
-        courses, _title_of_several(run_names(given), courses), text, names if target.axes else heads, target
-    )
-
-
-def _title_of_several(names: list[str], courses: list[_Course]) -> str:
-    """Return in which runs the queue was longest and shortest."""
-    peaks = [
-        (max(course.ready), name) for name, course in zip(names, courses, strict=True) if course.drawable
-    ]
-    low, low_name = min(peaks, key=lambda peak: peak[0])
-    high, high_name = max(peaks, key=lambda peak: peak[0])
-    if not high:
-        return "No messages were waiting in the queue in any sample"
-    waited = f"Samples show up to {plural(high, 'message')} in the queue"
-    if low < high:
-        fewest = f"at most {low:,}" if low else "none"
-        return f"{waited} with “{high_name}”, but {fewest} with “{low_name}”"
-    if len(peaks) < len(courses):
-        return f"{waited} with “{high_name}”"
-    return f"{waited} in {'both runs' if len(courses) == 2 else 'every run'}"
+    return _draw(courses, names, target)
 
 
 class _Course:
@@ -169,10 +161,15 @@ class _Course:
         return f"peaked at {peak:,} {when} and ended at {values[-1]:,}"
 
 
-def _draw(courses: list[_Course], title: str, text: str, heads: list[str], target: Target) -> Surface:
+def _draw(courses: list[_Course], heads: list[str], target: Target) -> Surface:
+    """Draw one run on a new chart, or each run on its own axes."""
     end = max((course.times[-1] for course in courses if course.drawable), default=1.0) or 1.0
     most = max((value for course in courses for value in course.ready + course.unacked), default=0) or 1
-    chart = target.surface(title, text)
+    chart = target.surface(courses[0].title(), courses[0].sentence())
+    if not target.axes:
+        caption = [*setup_of([courses[0].history.facts]), f"Source: {FROM_SAMPLES}"]
+        for line in reversed(caption_lines(caption, chart.width - FOOTNOTE_MARGIN)):
+            chart.footnote(line)
     time_scale = TimeScale(course.history.facts for course in courses)
     chart.caveat(time_scale.note)
     chart.footnote("The unacknowledged count comes from the management API, so it starts late and lags.")
@@ -199,7 +196,7 @@ def _draw(courses: list[_Course], title: str, text: str, heads: list[str], targe
         else:
             panel.write(end / 2, most / 2, "too few samples", color=GREY, ha="center")
         panel.head(head, pad=6 + 72 * EVENT_LINE * _draw_events(panel, course, end, width))
-    return chart.arrange(PANEL_HEIGHT * len(courses))
+    return chart.arrange(PANEL_HEIGHT)
 
 
 def _draw_events(panel: Panel, course: _Course, end: float, panel_width: float) -> int:

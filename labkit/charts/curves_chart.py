@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 from functools import partial
-from itertools import pairwise
 from typing import Any, overload
 
 import numpy as np
@@ -15,10 +14,11 @@ from matplotlib.ticker import LogLocator, MaxNLocator, NullLocator
 from labkit.base.words import listed
 from labkit.charts.caller_axes import CallerAxes
 from labkit.charts.chart import MAX_HEIGHT, WIDTH, Chart, Panel, Size
-from labkit.charts.colours import INK, MIDDLE, NEUTRAL, PALE, PAPER
+from labkit.charts.colours import INK, NEUTRAL, PALE, PAPER
+from labkit.charts.line_labels import LabelColumn, LineLabel
 from labkit.charts.strategy_lines import LineStyle, line_styles
 from labkit.charts.target import AnyAxes, Surface, Target, render
-from labkit.charts.text_metrics import fit, names_in, width_of
+from labkit.charts.text_metrics import width_of
 from labkit.errors import UsageError
 from labkit.results.curves import tables, text
 from labkit.results.curves.chance import Samples
@@ -29,9 +29,8 @@ MAX_MARKERS = 12  # on one line
 HEIGHT = 3.6  # inches of the panel
 MIN_HEIGHT = 2.7
 MIN_SIZED_HEIGHT = 2.0  # in a figure of a given size
-LABEL_HEIGHT = 0.25  # inches
-LABEL_WIDTH = 3.0  # inches
 MAX_NOTES = 2  # below the chart; its description has them all
+RAISE_COUNT = " Raise count."
 LOG_FROM = 40  # the ratio of the largest to the smallest value from which the setting's axis is logarithmic
 DWARFING = 12  # a line that gets this many times as high as another would flatten it on a linear axis
 MAX_DECADES = 6  # of a logarithmic axis that includes zero
@@ -119,8 +118,7 @@ def _draw(study: Curves, target: Target) -> Surface:
     if text.has_overlapping_winner(study):
         intervals += ", but strategies are compared on the same tasks, seed by seed"
     source = f"{text.source(study)}{intervals}."
-    workload = "" if target.axes else study.description
-    chart.footnote(source if target.compact else " ".join([workload, source, *study.notes[:MAX_NOTES]]))
+    chart.footnote(_caption(study, source, target))
     meanings = [meaning for meaning in MARKS if any(mark[0] == meaning for mark in marks)]
     key = [Line2D([], [], color=INK, label=name, **_mark_style(name, has_lines)) for name in meanings]
     if isinstance(chart, CallerAxes):
@@ -142,12 +140,14 @@ def _draw(study: Curves, target: Target) -> Surface:
     if target.axes:
         _scale_values(panel, study, panel.inches[0])
         return chart.arrange(HEIGHT)
-    _scale_values(panel, study, chart.width - 1 - _label_width(study))
-    min_height = max(
-        MIN_SIZED_HEIGHT if target.format.figsize else MIN_HEIGHT, LABEL_HEIGHT * len(study.labels)
-    )
-    _label_lines(panel, study, styles, numbers[:, -1, 0], min_height)
-    return chart.arrange(max(HEIGHT, min_height), min_height)
+    min_height = MIN_SIZED_HEIGHT if target.format.figsize else MIN_HEIGHT
+    ends = numbers[:, -1, 0]
+    labels = [LineLabel(line["label"], line, end) for line, end in zip(styles, ends, strict=True)]
+    column = LabelColumn(panel, labels, min_height)
+    _scale_values(panel, study, chart.width - 1 - column.width)
+    chart.arrange(max(HEIGHT, column.height), max(min_height, column.height))
+    column.place()
+    return chart
 
 
 def _mark_style(meaning: str, has_lines: bool) -> dict[str, Any]:
@@ -251,49 +251,13 @@ def _scale_values(panel: Panel, study: Curves, width: float) -> None:
     panel.name_x(heading)
 
 
-def _label_width(study: Curves) -> float:
-    return min(LABEL_WIDTH, max(width_of(label) for label in study.labels)) + 0.4
-
-
-def _label_lines(
-    panel: Panel, study: Curves, styles: Sequence[LineStyle], ends: Samples, inches: float
-) -> None:
-    """Write each strategy's label next to the end of its line, with a connector where it had to move."""
-    to_share = panel.transScale + panel.transLimits
-    shares = [float(np.nan_to_num(to_share.transform((study.axis.values[-1], end))[1])) for end in ends]
-    order = sorted(range(len(ends)), key=shares.__getitem__)
-    labels = [one_line(label) for label in study.labels]
-    lines = [fit(label, LABEL_WIDTH) for label in labels]
-    if sum(map(len, lines)) * LABEL_HEIGHT > inches:
-        lines = [[name] for name in names_in(labels, LABEL_WIDTH)]
-    heights = [len(lines[strategy]) * LABEL_HEIGHT / inches for strategy in order]
-    for strategy, place in zip(
-        order, _spread([shares[strategy] for strategy in order], heights), strict=True
-    ):
-        colour = styles[strategy]["color"]
-        if styles[strategy]["marker"]:
-            panel.plot(1.025, place, transform=panel.transAxes, clip_on=False, zorder=4, **styles[strategy])
-        panel.annotate(
-            "\n".join(lines[strategy]),
-            (0.985, shares[strategy]),
-            (1.04, place),
-            xycoords="axes fraction",
-            va="center",
-            **panel.look.text_style(color=colour),
-            arrowprops={"arrowstyle": "-", "color": MIDDLE, "linewidth": 0.8, "relpos": (0, 0.5)},
-        )
-
-
-def _spread(places: Sequence[float], heights: Sequence[float]) -> list[float]:
-    """Move ascending labels of these heights just far enough that they don't overlap, within 0 to 1."""
-    gaps = [(lower + upper) / 2 for lower, upper in pairwise(heights)]
-    spread = [max(places[0], heights[0] / 2)]
-    for place, gap in zip(places[1:], gaps, strict=True):
-        spread.append(max(place, spread[-1] + gap))
-    spread[-1] = min(spread[-1], 1.0)
-    for index in reversed(range(len(gaps))):
-        spread[index] = min(spread[index], spread[index + 1] - gaps[index])
-    return spread
+def _caption(study: Curves, source: str, target: Target) -> str:
+    """Return the setup, the source and the first notes. Only the printed verdict tells the reader what to do."""
+    if target.compact:
+        return source
+    setup = "" if target.axes else study.description
+    notes = [note.removesuffix(RAISE_COUNT) for note in study.notes[:MAX_NOTES]]
+    return " ".join([setup, source, *notes])
 
 
 def _description(study: Curves) -> str:

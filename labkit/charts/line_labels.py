@@ -26,9 +26,9 @@ CONNECTOR_WIDTH = 0.25
 SAMPLE_WIDTH = 0.32
 GAP = 0.08
 
-# A line coincides with others if it's within this share of the panel's height of one, for this share of its length.
+# A line coincides with another if it's within this share of the panel's height of it for this share of its length.
 CLOSE = 0.015
-SHARED_LENGTH = 0.5
+SHARED_LENGTH = 0.7
 MARKERS_PER_LINE = 4
 
 
@@ -51,6 +51,7 @@ class LabelColumn:
         room: The height, in inches, up to which long names are wrapped instead of shortened.
         heading: What the labels' values are.
         name_width: The most inches that a name may take.
+        heading_below: If True, the heading goes below the labels, to leave the room above to the panel's.
 
     Attributes:
         width: The inches that the column takes.
@@ -64,6 +65,7 @@ class LabelColumn:
         room: float,
         heading: str = "",
         name_width: float = NAME_WIDTH,
+        heading_below: bool = False,
     ) -> None:
         self._panel = panel
         self._labels = labels
@@ -87,7 +89,10 @@ class LabelColumn:
             self._rows.append(rows)
         self.height = LINE_HEIGHT * sum(map(len, self._rows))
         if heading:
-            self._write(heading, right, ha="right", va="bottom", color=GREY).set_y(1.0)
+            text = self._write(
+                heading, right, ha="right", va="top" if heading_below else "bottom", color=GREY
+            )
+            text.set_y(-0.05 if heading_below else 1.0)
 
     def place(self) -> None:
         """Move each label as close to the end of its line as the others allow, and connect the two."""
@@ -111,7 +116,7 @@ class LabelColumn:
             connector = Line2D(
                 [1, sample_start - 0.03 / width], [ends[line], top], color=MIDDLE, linewidth=0.8
             )
-            sample = line_sample(sample_start, top, SAMPLE_WIDTH / width, self._labels[line].style)
+            sample = _line_sample(sample_start, top, SAMPLE_WIDTH / width, self._labels[line].style)
             for artist in (connector, sample):
                 artist.set_transform(panel.transAxes)
                 figure.add_artist(artist)
@@ -124,7 +129,7 @@ class LabelColumn:
         return panel.text(1, 0.5, text, transform=place, **style)
 
 
-def line_sample(left: float, height: float, width: float, style: LineStyle) -> Line2D:
+def _line_sample(left: float, height: float, width: float, style: LineStyle) -> Line2D:
     """Return a short piece of a line, to put before its name."""
     sample = {**style, "linewidth": 3, "markevery": [1], "solid_capstyle": "butt", "label": ""}
     return Line2D([left, left + width / 2, left + width], [height] * 3, **sample)
@@ -148,8 +153,8 @@ def told_apart(styles: Sequence[LineStyle], shares: Numbers) -> list[LineStyle]:
         return list(styles)
     adapted = []
     for line, style in enumerate(styles):
-        is_close = (np.abs(np.delete(shares, line, axis=0) - shares[line]) < CLOSE).any(axis=0)
-        is_hidden = is_close.sum() >= SHARED_LENGTH * np.isfinite(shares[line]).sum()
+        is_close = np.abs(np.delete(shares, line, axis=0) - shares[line]) < CLOSE
+        is_hidden = (is_close.sum(axis=1) >= SHARED_LENGTH * np.isfinite(shares[line]).sum()).any()
         changes = (
             {"marker": EXTRA_MARKERS[line], "markersize": 8, "markeredgewidth": 0}
             if is_hidden

@@ -34,13 +34,13 @@ DASHES = {
     "olive": (0, (4, 1.2)),
     "teal": (0, (1.2, 0.9)),
     "pink": (0, (4, 1, 1, 1)),
-    "brown": (0, (8, 1.5)),
+    "brown": (0, (6, 2.5)),
     "indigo": (0, (2.2, 1.6)),
     "green": (0, (5, 1, 1, 1, 1, 1)),
     "black": (0, (1, 2)),
 }
 # Circles, crosses and upright triangles have other meanings in a study's chart.
-EXTRA_MARKERS = ("s", "v", "D", "*", "P", "<", ">", "p")
+EXTRA_MARKERS = ("s", "v", "D", "P", "<", ">", "p", "d")
 
 
 def run_colors(runs: Sequence[Run]) -> list[str]:

@@ -32,6 +32,7 @@ from labkit.charts.time_scale import DAY, HOUR, MINUTE, UNITS, TimeUnit
 from labkit.charts.waits_text import WaitLine
 from labkit.results.circumstances import label_warning
 from labkit.results.comparison import Comparison
+from labkit.results.focus import Group
 from labkit.results.measures import NOISE_SECONDS
 from labkit.results.phrases import one_line
 from labkit.results.task_measures import nearest_rank
@@ -42,6 +43,7 @@ SPLIT_HEIGHT = 2.0
 MIN_HEIGHT = 2.6
 MIN_COMPACT_HEIGHT = 1.0
 SPLIT_NAME_WIDTH = 2.1
+SPLIT_HEADING_WIDTH = 3.1
 
 TAIL = 2.0  # percent; the smaller it is, the more of the axis goes to the longest waits
 PERCENTILES = {
@@ -61,7 +63,7 @@ BELOW_NEVER = 0.8  # and the longest wait, in such a panel
 MILLISECONDS = TimeUnit("ms", 1, 0, (1, 2, 5, 10))
 LOG_TICKS = (0.01, 0.1, 1, 10, MINUTE, 10 * MINUTE, HOUR, 6 * HOUR, DAY, 10 * DAY, 100 * DAY)
 X_LABEL = "Tasks, from the shortest wait to the longest"
-STARTED_ONLY = "* This p95 counts only the tasks that started."
+STARTED_ONLY = "* This p95 and its dot count only the tasks that started."
 
 
 @overload
@@ -115,7 +117,9 @@ def _draw(comparison: Comparison, target: Target) -> Surface:
     unknown = waits_text.unknown_note(comparison)
     if not known:
         return target.empty("There are no waits to show", unknown)
-    groups = [*comparison.verdict.groups][: len(target.axes) or None] or [None]
+    groups: Sequence[Group | None] = comparison.verdict.groups or [None]
+    if target.axes:
+        groups = groups[: len(target.axes)]
     by_group = [[WaitLine(comparison.results[line], group) for line in known] for group in groups]
     all_lines = [line for lines in by_group for line in lines]
     scale = time_scale(comparison)
@@ -139,34 +143,41 @@ def _draw(comparison: Comparison, target: Target) -> Surface:
     labels = []
     for panel, lines, group in zip(panels, by_group, groups, strict=True):
         remark = _scale_waits(panel, all_lines, scale.factor, max_ticks, bool(target.axes))
-        panel.name_y(waits_text.heading_of(group, target.compact or bool(target.axes)) + remark)
+        heading = waits_text.heading_of(group, target.compact or bool(target.axes))
+        if is_side_by_side and panel is panels[0]:
+            panel.head(heading, SPLIT_HEADING_WIDTH, weight="normal")
+        else:
+            panel.name_y(heading + remark)
         labels.append(_draw_lines(panel, lines, [all_styles[line] for line in known], scale.factor))
     if isinstance(chart, CallerAxes):
         return _finish_on_axes(chart, panels, labels)
-    return _finish(chart, panels, labels, is_side_by_side)
+    return _finish(chart, panels, labels, is_side_by_side, bool(target.format.figsize))
 
 
 def _finish(
-    chart: Chart, panels: Sequence[Panel], labels: Sequence[list[LineLabel]], is_side_by_side: bool
+    chart: Chart,
+    panels: Sequence[Panel],
+    labels: Sequence[list[LineLabel]],
+    is_side_by_side: bool,
+    is_sized: bool,
 ) -> Chart:
     """Label the lines and the percentiles of the lab's own chart, and lay it out."""
     rows = 1 if is_side_by_side else len(panels)
     height = HEIGHT if rows == 1 else SPLIT_HEIGHT
-    min_height = MIN_COMPACT_HEIGHT if chart.compact else min(height, MIN_HEIGHT)
+    min_height = MIN_COMPACT_HEIGHT if chart.compact or is_sized else min(height, MIN_HEIGHT)
     columns = []
     for panel, own in zip(panels, labels, strict=True):
         if is_side_by_side and panel is panels[0]:
             own = [label._replace(name="", warning="") for label in own]
+        elif is_side_by_side:
+            panel.tick_params(labelleft=False)
         name_width = SPLIT_NAME_WIDTH if is_side_by_side else NAME_WIDTH
-        columns.append(
-            LabelColumn(panel, own, 1.5 * min_height if chart.compact else height, "p95", name_width)
-        )
+        room = 1.5 * min_height if chart.compact else height
+        columns.append(LabelColumn(panel, own, room, "p95", name_width, heading_below=is_side_by_side))
         _scale_percentiles(panel, width=0)
     if not chart.compact:
         panels[-1].foot(X_LABEL)
     needed = max(column.height for column in columns)
-    if chart.look.zoom < 1:
-        min_height = MIN_COMPACT_HEIGHT
     chart.arrange(rows * max(height, needed), rows * max(min_height, needed))
     for panel, column in zip(panels, columns, strict=True):
         _scale_percentiles(panel, panel.inches[0])
@@ -322,7 +333,8 @@ def _draw_lines(
         dots = {**style, "linestyle": "", "clip_on": False, "zorder": 5}
         if style["marker"]:
             marked = marker_places(number, len(lines))
-            panel.plot(_percent_at(marked), _waits_at(line, marked, factor), **dots)
+            heights = np.nan_to_num(_waits_at(line, marked, factor), nan=end)
+            panel.plot(_percent_at(marked), heights, **dots)
         if line.summary.count:
             dots.update(marker="o", markersize=11, markeredgecolor=PAPER, markeredgewidth=1.2, zorder=6)
             panel.plot(0.95 * started, factor * line.summary.p95, **dots)

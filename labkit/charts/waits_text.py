@@ -6,7 +6,8 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from labkit.base.words import called, listed, natural, plural, some
+from labkit.base.words import called, duration, listed, natural, plural, some
+from labkit.charts.chart_input import value_range
 from labkit.charts.comparison_frame import missing_label
 from labkit.ledger import Kind
 from labkit.results.chance import clear_lead, is_random
@@ -14,9 +15,9 @@ from labkit.results.comparison import Comparison, Result
 from labkit.results.facts import RunFacts
 from labkit.results.focus import Group, key_of
 from labkit.results.measures import MIN_TASKS_FOR_P95, Measure, task_measure
-from labkit.results.phrases import capitalized, one_line, quoted, time_range
+from labkit.results.phrases import capitalized, one_line, quoted
 
-MAX_NAMED = 2  # strategies in a title
+MAX_NAMES_LENGTH = 56  # characters of a list of strategies in a title
 MAX_CUSTOMERS_NAMED = 3
 
 
@@ -60,6 +61,11 @@ class WaitLine:
 def has_publish_times(facts: RunFacts) -> bool:
     """Return True if the record says when tasks were published."""
     return facts.conditions.simulated or any(facts.ledger.events({Kind.PUBLISHED}))
+
+
+def has_unseen_tasks(facts: RunFacts) -> bool:
+    """Return True if some tasks may have been processed without the lab seeing it."""
+    return bool(facts.counts.handed_over or facts.counts.done_elsewhere or facts.counts.unknown)
 
 
 def knows_waits(result: Result) -> bool:
@@ -109,34 +115,45 @@ def title_of(comparison: Comparison, lines: Sequence[WaitLine], group: Group | N
     if not results:
         return f"{capitalized(tasks_of(group))} are missing from these runs"
     is_few = all(line.total < MIN_TASKS_FOR_P95 for line in lines)
-    nearly_all = f"{'All' if is_few else '95% of'} {tasks_of(group)} started within"
+    nearly_all = f"{'All' if is_few else '95% of'} {tasks_of(group)} started"
     p95 = task_measure("p95", "wait", group)
-    if len(results) == 1:
-        where = f" with {quoted(results[0].name)}" if len(comparison) > 1 else ""
-        return f"{nearly_all} {p95.text(results[0])}{where}"
-    doubt = comparison.verdict.doubt
-    is_fair = not comparison.verdict.unfair and not (doubt and doubt.reason in ("chance", "outage"))
-    half = f"Half of {tasks_of(group) if group else 'the tasks'} started within"
-    for opening, measure in ((nearly_all, p95), (half, task_measure("median", "wait", group))):
-        if is_fair and (contrast := _contrast(results, measure)):
-            return f"{opening} {contrast}"
     slowest = max(results, key=p95.value)
-    if (
-        is_fair
-        and is_random(results)
-        and any(p95.beats(result, slowest) for result in results if result.complete)
-    ):
-        return f"{nearly_all} {p95.text(slowest)}, and the gaps between strategies may be chance"
-    return f"{nearly_all} {p95.text(slowest)} with {strategies_text(results, len(comparison))}"
+    bound = f"{nearly_all} {_within(p95, slowest)}"
+    if len(comparison) == 1:
+        return bound
+    doubt = comparison.verdict.doubt
+    if not comparison.verdict.unfair and not (doubt and doubt.reason in ("chance", "outage")):
+        half = f"Half of {tasks_of(group) if group else 'the tasks'} started"
+        for opening, measure in ((nearly_all, p95), (half, task_measure("median", "wait", group))):
+            if contrast := _contrast(results, measure, len(comparison)):
+                return f"{opening} {contrast}"
+        if any(p95.beats(result, slowest) for result in results if result.complete):
+            return f"{bound}, and the gaps between strategies may be chance"
+    return f"{bound} with {strategies_text(results, len(comparison))}"
 
 
 def strategies_text(results: Sequence[Result], compared: int) -> str:
-    """Return some of the ``compared`` strategies for a title: by name if there are few, or else by number."""
+    """Return some of the ``compared`` strategies for a title: all by name, unless that gets too long."""
     if len(results) == compared > 1:
         return "both strategies" if compared == 2 else f"all {compared} strategies"
-    if len(results) <= MAX_NAMED:
-        return listed([quoted(result.name) for result in results])
-    return f"{len(results)} of the {compared} strategies"
+    names = listed([quoted(result.name) for result in results])
+    if len(results) == 1 or len(names) <= MAX_NAMES_LENGTH:
+        return names
+    shortest = min((quoted(result.name) for result in results), key=len)
+    others = "one other strategy" if len(results) == 2 else f"{len(results) - 1} other strategies"
+    return f"{shortest} and {others}"
+
+
+def where_missing(counts: Sequence[tuple[Result, int]], compared: int) -> str:
+    """Return the end of a title that gave the highest of these counts: " with “a”, and 5 with “b”"."""
+    if compared == 1:
+        return ""
+    most = max(count for _, count in counts)
+    text = f" with {strategies_text([result for result, count in counts if count == most], compared)}"
+    if fewer := [(result, count) for result, count in counts if count < most]:
+        amount = value_range([count for _, count in fewer])
+        text += f", and {amount} with {strategies_text([result for result, _ in fewer], compared)}"
+    return text
 
 
 def description(lines: Sequence[WaitLine], group: Group | None) -> Iterator[str]:
@@ -154,7 +171,12 @@ def description(lines: Sequence[WaitLine], group: Group | None) -> Iterator[str]
         yield f"With {quoted(line.result.name)}, {numbers}{warning}."
 
 
-def _contrast(results: Sequence[Result], measure: Measure) -> str:
+def _within(measure: Measure, result: Result) -> str:
+    time = measure.text(result)
+    return "immediately" if time == duration(0) else f"within {time}"
+
+
+def _contrast(results: Sequence[Result], measure: Measure, compared: int) -> str:
     """Return the shortest waits and the longest, or "" unless they differ by more than noise and chance."""
 
     def is_ahead(result: Result, other: Result) -> bool:
@@ -168,35 +190,19 @@ def _contrast(results: Sequence[Result], measure: Measure) -> str:
     if not is_ahead(fastest, slowest):
         return ""
     leaders = [result for result in complete if not is_ahead(fastest, result)]
-    laggards = [
-        result for result in results if not result.is_among(leaders) and not is_ahead(result, slowest)
-    ]
-    laggards = [result for result in laggards if is_ahead(fastest, result)]
-    limit = measure.text(max(leaders, key=measure.value))
-    times = time_range([measure.value(result) * result.facts.conditions.speed_up for result in laggards])
-    if len(leaders) + len(laggards) == len(results) and len(laggards) > 1:
-        rivals = "the others"
-    elif len(laggards) > 1:
-        times = measure.text(slowest)
-        rivals = quoted(slowest.name)
-    else:
-        rivals = quoted(slowest.name)
-    return f"{limit} with {strategies_text(leaders, len(results))}, versus {times} with {rivals}"
+    limit = _within(measure, max(leaders, key=measure.value))
+    rival = f"{measure.text(slowest)} with {quoted(slowest.name)}"
+    link = "but took up to" if limit == "immediately" else "versus"
+    return f"{limit} with {strategies_text(leaders, compared)}, {link} {rival}"
 
 
 def _stalled_title(stalled: Sequence[WaitLine], compared: int, group: Group | None) -> str:
-    results = [line.result for line in stalled]
-    counts = [line.never_started for line in stalled]
-    amount = plural(max(counts), "task") if group is None else f"{max(counts):,} of {tasks_of(group)}"
-    if group is not None and group.label_of is not key_of:
-        amount = f"{max(counts):,} of the {group.name}"
-    if len(set(counts)) > 1:
-        amount = f"Up to {amount}"
-    where = f" with {strategies_text(results, compared)}" if compared > 1 else ""
-    return f"{amount} {_never_started(results)}{where}"
+    counts = [(line.result, line.never_started) for line in stalled]
+    most = max(count for _, count in counts)
+    amount = f"{most:,} of the {tasks_of(group).removeprefix('the ')}" if group else plural(most, "task")
+    return f"{amount} {_never_started([line.result for line in stalled])}{where_missing(counts, compared)}"
 
 
 def _never_started(results: Sequence[Result]) -> str:
-    # A consumer that the lab didn't observe may have processed the tasks.
-    is_unsure = any(result.facts.counts.done_elsewhere or result.facts.counts.unknown for result in results)
+    is_unsure = any(has_unseen_tasks(result.facts) for result in results)
     return "had no recorded start" if is_unsure else "never started"

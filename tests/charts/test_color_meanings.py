@@ -10,9 +10,9 @@ from support.color_vision import contrast, distance, hue_difference, worst_dista
 from labkit import Strategy, charts, tasks
 from labkit.charts import colours, comparison_columns, comparison_timeline, effects_chart, survival_chart
 from labkit.charts.chart import Style
-from labkit.charts.strategy_lines import CUSTOM_LOOK, line_styles
+from labkit.charts.strategy_lines import USUAL_COLORS, line_styles, run_colors
 from labkit.charts.timeline_styles import STYLES
-from labkit.compare import catalog, study
+from labkit.compare import catalog, simulate, study
 from labkit.compare.strategy import STRATEGIES
 from labkit.compare.studies.design import MAX_STRATEGIES
 from labkit.live import front_end
@@ -30,7 +30,7 @@ STATES = (
     colours.FAILED,
     colours.TROUBLE,
 )
-STRATEGY_COLORS = [color for color, _, _ in colours.STRATEGY_LOOKS.values()]
+STRATEGY_COLORS = [light for light, _ in colours.STRATEGY_COLORS.values()]
 
 
 @pytest.fixture(params=["light", "dark"])
@@ -47,6 +47,10 @@ def task_background(selector):
     for name, color in re.findall(r"(--lk-\w+): (#\w{6});", css):
         css = css.replace(f"var({name})", color)
     return re.search(rf"\.lk-task{re.escape(selector)} {{[^}}]*?background:[^;#]*(#\w{{6}})", css)[1]
+
+
+def usual_color(strategy):
+    return colours.STRATEGY_COLORS[USUAL_COLORS[strategy]][0]
 
 
 def drawn_lines(strategies, vary=None):
@@ -111,16 +115,16 @@ def test_color_blind_readers_can_tell_the_bars_of_a_chart_apart(themed, styles):
 
 
 def test_color_blind_readers_can_tell_strategies_apart(themed):
-    looks = [*colours.STRATEGY_LOOKS.values(), CUSTOM_LOOK]
-    for (first, _, first_dashes), (second, _, second_dashes) in combinations(looks, 2):
-        measure = worst_distance if first_dashes == second_dashes else distance
-        assert measure(themed(first), themed(second)) >= DISTINGUISHABLE, (first, second)
+    for first, second in combinations(map(themed, STRATEGY_COLORS), 2):
+        assert worst_distance(first, second) >= UNRELATED, (first, second)
+        assert distance(first, second) >= 1.5 * UNRELATED, (first, second)
 
 
 def test_lines_bars_and_their_labels_stand_out(themed):
     paper = themed(colours.PAPER)
     for color in STRATEGY_COLORS:
-        assert contrast(themed(color), paper) >= 4.5, color
+        # These colors are for lines and marks, for which WCAG asks for 3:1.
+        assert contrast(themed(color), paper) >= 3, color
     for color in (*STATES, colours.NEUTRAL, *colours.SERIES[:3]):
         assert contrast(themed(color), paper) >= 2.1, color
     for color in (*STATES, colours.NEUTRAL, colours.MIDDLE, *colours.SERIES):
@@ -131,14 +135,14 @@ def test_lines_bars_and_their_labels_stand_out(themed):
 
 def test_every_built_in_strategy_has_a_color():
     names = {name for name, strategy in STRATEGIES.items() if type(strategy).__module__ == catalog.__name__}
-    assert set(colours.STRATEGY_LOOKS) == names | {"prefetch"}
+    assert set(USUAL_COLORS) == names | {"prefetch"}
 
 
 def test_a_strategy_keeps_its_line_in_any_order_and_company_and_under_any_name():
     random, fair, round_robin = drawn_lines(["random", "prefetch", "round-robin"])
     lines = drawn_lines(["prefetch=10", Strategy(), Strategy.named("random", name="Dice"), "prefetch"])
     assert lines[1:] == [round_robin, random, fair]
-    assert random[0] == colours.STRATEGY_LOOKS["random"][0]
+    assert random[0] == usual_color("random")
     assert drawn_lines([Strategy()], {"prefetch": [1, 2]}) == [fair]
 
 
@@ -147,17 +151,34 @@ def test_a_custom_strategy_does_not_take_the_color_of_its_base_class():
         pass
 
     ((color, _, _),) = drawn_lines([LoadedDice(prefetch=1)])
-    assert color not in STRATEGY_COLORS
+    assert color != usual_color("random")
 
 
 @pytest.mark.parametrize("kind", ["prefetch", ""])
-def test_variants_and_custom_strategies_have_different_markers(kind):
+def test_variants_and_custom_strategies_have_different_colors_and_then_markers(kind):
     styles = line_styles([kind] * MAX_STRATEGIES, [str(number) for number in range(MAX_STRATEGIES)])
-    assert len({style["marker"] for style in styles}) == MAX_STRATEGIES
+    assert {style["color"] for style in styles[:8]} == set(STRATEGY_COLORS)
+    assert len({(style["color"], style["marker"]) for style in styles}) == MAX_STRATEGIES
+
+
+def test_any_eight_built_in_strategies_have_different_colors():
+    for kinds in combinations(USUAL_COLORS, 8):
+        assert len({style["color"] for style in line_styles(kinds, kinds)}) == 8, kinds
+
+
+def test_a_strategy_has_the_same_color_in_a_study_and_in_every_chart_of_a_comparison():
+    strategies = ["prefetch=8", "random", "consumer-priorities", "prefetch=1", "round-robin", "two-choices"]
+    comparison = simulate(strategies, tasks.poisson(50), 2)
+    expected = [color for color, _, _ in drawn_lines(strategies)]
+    assert len(set(expected)) == len(strategies)
+    assert run_colors(comparison.runs) == expected
+    for draw in (charts.waits, charts.backlog):
+        lines, _ = draw(comparison).axes[0].get_legend_handles_labels()
+        assert [line.get_color() for line in lines] == expected
 
 
 def test_a_plan_uses_the_colors_of_the_strategies():
     workload = tasks.read([{"arrived": second, "took": 1 + 5 * (second % 2)} for second in range(40)])
     lines = charts.plan(plan(workload, [4, 5], prefetch=[1, None])).axes[0].lines
-    expected = [colours.STRATEGY_LOOKS[name][0] for name in ("prefetch", "round-robin")]
+    expected = [usual_color(name) for name in ("prefetch", "round-robin")]
     assert [line.get_color() for line in lines] == expected

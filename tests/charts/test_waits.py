@@ -1,0 +1,160 @@
+"""The waits chart draws the recorded waits, and credits only real differences."""
+
+import re
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from matplotlib.figure import Figure
+from support import simulated_runs, tapped_runs
+from support.chart_text import text_problems, words
+from support.generated_comparisons import SIZES, generated
+from support.simulated_runs import simulated, workload
+
+from labkit import charts, tasks
+from labkit.compare import simulate
+from labkit.errors import UsageError
+from labkit.results.comparison import Comparison
+
+
+def lines(panel):
+    return dict(zip(*reversed(panel.get_legend_handles_labels()), strict=True))
+
+
+def p95_dots(panel):
+    return [line.get_xydata()[0] for line in panel.lines if line.get_marker() == "o"]
+
+
+def named(chart):
+    return re.findall("“(.*?)”", chart.title)
+
+
+@pytest.mark.parametrize(("seed", "size"), list(enumerate(SIZES)))
+def test_generated_comparisons_are_readable_and_equal_their_data_frames(seed, size):
+    comparison = generated(seed, *size)
+    chart = charts.waits(comparison, compact=bool(seed % 2))
+    assert text_problems(chart) == []
+    frame = comparison.to_dataframe("task")
+    for panel, group in zip(chart.axes, comparison.verdict.groups or [None], strict=True):
+        for result, dot in zip(comparison, p95_dots(panel), strict=True):
+            own = frame[frame.strategy == result.name]
+            own = own[own.task.isin(group.task_ids(result))] if group else own
+            waits = np.sort(own.wait.dropna())
+            percents, seconds = lines(panel)[result.name].get_xydata()[1:].T
+            ranks = np.rint(percents / 100 * len(own)).astype(int)
+            assert seconds == pytest.approx(waits[ranks - 1])
+            assert ranks[-1] == len(waits)
+            assert dot[1] == pytest.approx(np.percentile(waits, 95, method="inverted_cdf"))
+
+
+def test_the_p95_is_in_the_time_of_the_workload():
+    result = simulated("a", workload(*[1.0] * 40), about={"speed_up": 60})
+    chart = charts.waits(result.run)
+    assert p95_dots(chart.axes[0])[0].tolist() == pytest.approx([95, 60 * result.waiting_95])
+    assert result.facts.time_text(result.waiting_95) in words(chart)
+
+
+def test_tasks_that_never_started_are_above_all_waits():
+    chart = charts.waits(simulated_runs.crash())
+    (panel,) = chart.axes
+    longest = max(line.get_ydata().max() for line in lines(panel).values())
+    tails = [line.get_xydata() for line in panel.lines if np.nanmax(line.get_ydata()) > longest]
+    starts = [tail[0, 0] for tail in tails if len(tail) == 3]
+    assert starts == pytest.approx([100 * 14 / 24, 100 * 19 / 24])
+    assert re.findall(r"\d+", chart.title) == ["10", "5"]
+    assert named(chart) == ["auto-ack", "queue per worker"]
+
+
+def test_a_run_in_which_nothing_started_is_drawn():
+    jobs = workload(1, 1, 1)
+    done = simulated("b", jobs)
+    stuck = simulated_runs.scripted("a", jobs, [], modes={"w": "manual"})
+    chart = charts.waits(Comparison((stuck, done)))
+    assert len(p95_dots(chart.axes[0])) == 1
+    assert named(chart) == ["a"]
+    assert text_problems(chart) == []
+
+
+@pytest.mark.parametrize(
+    ("speed", "about", "expected"),
+    [
+        (2, {}, ["fast", "slow"]),
+        (1.05, {}, []),
+        (1.3, {}, ["fast", "slow"]),
+        (1.3, {"random_workload": True}, []),
+    ],
+)
+def test_the_title_credits_neither_noise_nor_chance(speed, about, expected):
+    jobs = workload(*[1.0] * 40)
+    slow = simulated("slow", jobs, 2, speeds=[1, 1], about=about)
+    fast = simulated("fast", jobs, 2, speeds=[speed] * 2, about=about)
+    assert named(charts.waits(Comparison((slow, fast)))) == expected
+
+
+def test_a_strategy_that_is_missing_a_task_gets_no_credit():
+    jobs = workload(*[1.0] * 40)
+    fast = replace(simulated("fast", jobs, 2, speeds=[2, 2]), done=39, lost=1)
+    assert named(charts.waits(Comparison((simulated("slow", jobs, 2), fast)))) == []
+
+
+def test_unknown_waits_get_a_note_instead_of_a_line():
+    chart = charts.waits({"known": tapped_runs.killed(), "hidden": tapped_runs.several()})
+    assert list(lines(chart.axes[0])) == ["known"]
+    assert "“hidden”" in " ".join(words(chart))
+    assert not charts.waits(tapped_runs.handed_over()).axes[0].lines
+
+
+def test_only_lines_that_coincide_get_markers_and_these_take_turns():
+    jobs = workload(*[1.0] * 40)
+    results = [simulated(name, jobs, workers) for name, workers in zip("abc", (2, 2, 8), strict=True)]
+    (panel,) = charts.waits(Comparison(tuple(results))).axes
+    first, second = (line for line in panel.lines if line.get_marker() not in ("", "o", "None"))
+    assert first.get_marker() != second.get_marker()
+    assert not set(first.get_xdata()) & set(second.get_xdata())
+
+
+def test_one_long_wait_does_not_flatten_the_lines():
+    jobs = workload(*[1.0] * 40)
+    results = [
+        simulated(name, jobs, 4, speeds=[speed] * 4) for name, speed in zip("abc", (1, 2, 0.01), strict=True)
+    ]
+    chart = charts.waits(Comparison(tuple(results)))
+    (panel,) = chart.axes
+    heights = panel.transAxes.inverted().transform(panel.transData.transform(p95_dots(panel)))[:, 1]
+    assert np.diff(np.sort([0, *heights])).min() > 0.05
+    assert text_problems(chart) == []
+
+
+def test_a_large_simulation_has_few_points_and_keeps_its_p95_and_its_longest_wait():
+    comparison = simulate(["round-robin", "prefetch=1"], tasks.poisson(20_000), 4)
+    (panel,) = charts.waits(comparison).axes
+    for result in comparison:
+        seconds = lines(panel)[result.name].get_ydata()
+        assert len(seconds) < 400
+        assert {result.waiting_95, result.longest_wait} <= set(seconds)
+        assert "ledger" not in vars(result.facts), "writing the events would take much longer"
+
+
+@pytest.mark.parametrize(
+    "comparison", [simulated_runs.flood, simulated_runs.short_behind_long, simulated_runs.crash]
+)
+def test_a_compact_chart_fits_its_box(comparison):
+    chart = charts.waits(comparison(), compact=True)
+    assert (chart.get_size_inches() * 96 <= (840.5, 300.5)).all()
+    assert text_problems(chart) == []
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_the_callers_axes_get_one_group_each(count):
+    comparison = simulated_runs.flood()
+    axes = Figure().subplots(count, squeeze=False)
+    assert charts.waits(comparison, ax=axes) is axes
+    for panel, group in zip(axes.flat, comparison.verdict.groups, strict=False):
+        assert [dot[1] for dot in p95_dots(panel)] == [group.waits(result).p95 for result in comparison]
+
+
+def test_wrong_arguments_are_refused():
+    with pytest.raises(UsageError):
+        charts.waits("nonsense")
+    with pytest.raises(UsageError):
+        charts.waits(simulated_runs.uneven(), ax=Figure().subplots(2))
