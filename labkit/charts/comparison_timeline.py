@@ -33,7 +33,7 @@ from labkit.charts.team_marks import team_styles
 from labkit.charts.text_metrics import names_in, shorten, width_of
 from labkit.charts.timeline_ink import density_note, is_dense
 from labkit.charts.timeline_labels import GROUND, TimelineLabels
-from labkit.charts.timeline_layout import even_rows, lane_counts
+from labkit.charts.timeline_layout import Edges, even_rows, lane_counts
 from labkit.charts.timeline_rows import TimelineRows
 from labkit.charts.timeline_styles import FAULT_LINE, STYLES, StyledSpans, styled_spans
 from labkit.results.circumstances import label_warning
@@ -52,6 +52,7 @@ MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their name
 MAX_ROOMY_ROWS = 8  # so few have room for their names
 MAX_NAMED_ROWS = 32  # up to which a chart grows to name the workers, if their speeds differ
 ROW_GAP_SHARE = 0.12
+LATE_SHARE = 0.8  # of a run; the mark of a later crash can reach beyond the end of a short band
 
 # All in inches
 ROW_HEIGHT = 0.42
@@ -63,6 +64,7 @@ MIN_BAND_HEIGHT = 0.26
 BAND_GAP = 0.12
 COMPACT_BAND_GAP = 0.06
 WORKER_NAME_WIDTH = 1.0
+CROSS_ROOM = 0.32
 KEY_LABEL_WIDTH = 1.6
 MAX_FAULT_LABEL = 5.0
 
@@ -74,6 +76,11 @@ class _Band(NamedTuple):
     result: Result
     history: RunHistory
     bars: StyledSpans
+
+    @property
+    def extent(self) -> Edges:
+        """Its top and its bottom."""
+        return self.number - 0.5, self.number + 0.5
 
     @property
     def speeds(self) -> dict[str, float]:
@@ -101,6 +108,15 @@ class _Band(NamedTuple):
     def line_faults(self) -> list[FaultRecord]:
         """The faults that get a dashed line, because they have no mark of their own."""
         return [fault for fault in self.result.facts.faults if fault.kind not in ("crash", "outage")]
+
+    @property
+    def label_gap(self) -> float:
+        """The inches before the end label, which leave room for the mark of a crash at the very end."""
+        history = self.history
+        ends_in_crash = any(
+            at >= LATE_SHARE * history.end for _, at in history.crashes + history.scaler_kills
+        )
+        return CROSS_ROOM if ends_in_crash else LABEL_GAP
 
     @property
     def end_label(self) -> str:
@@ -289,19 +305,18 @@ def _draw(panels: list[Panel], bands: Sequence[_Band], end: float, gap: float, d
     # The longest band and its label fill the width; a shorter one may have a longer label.
     per_inch = max(
         max(band.history.end, 0.001)
-        / max(width - left - LABEL_GAP - width_of(band.end_label, bold=True), width / 4)
+        / max(width - left - band.label_gap - width_of(band.end_label, bold=True), width / 4)
         for band in bands
     )
     for band in bands:
         panel = panels[band.number % len(panels)]
         panel.set_xlim(-left * per_inch, (width - left) * per_inch)
-        half = len(band.workers) * row_height / band_height / 2
-        extent = (band.number - half, band.number + half)
+        half = (len(band.workers) * row_height - row_gap) / band_height / 2
         rows = even_rows(
-            band.history, band.workers, extent[0], row_height / band_height, row_gap / band_height
+            band.history, band.workers, band.number - half, row_height / band_height, row_gap / band_height
         )
         timeline = TimelineRows(panel, band.history, rows, end)
-        timeline.draw(band.bars, extent, with_stints=True, is_dense=dense)
+        timeline.draw(band.bars, band.extent, with_stints=True, is_dense=dense)
         _draw_fault_lines(timeline, band)
         if band.result.total <= MAX_NUMBERED:
             TimelineLabels(timeline).write_numbers()
@@ -327,15 +342,15 @@ def _draw_fault_lines(timeline: TimelineRows, band: _Band) -> None:
     for fault in band.line_faults:
         time = max(0.0, first_task + fault.after)
         if time <= band.history.end:
-            timeline.draw_fault_line(time, (band.number - 0.5, band.number + 0.5))
+            timeline.draw_fault_line(time, band.extent)
 
 
 def _draw_end(panel: Panel, band: _Band, half_height: float) -> None:
     """Write the total time. An incomplete run has none: its band goes on to the edge, and says what is missing."""
     end = band.history.end
     if band.result.complete:
-        panel.label(end, band.number, band.end_label, weight="bold")
+        panel.write(end, band.number, band.end_label, band.label_gap, weight="bold")
         return
     look = {**NEVER_FINISHED.patch_style(), "linewidth": 0}
     panel.barh(band.number, panel.get_xlim()[1] - end, 2 * half_height, left=end, zorder=0, **look)
-    panel.label(end, band.number, band.end_label, weight="bold", color=ALARM, bbox=GROUND)
+    panel.write(end, band.number, band.end_label, band.label_gap, weight="bold", color=ALARM, bbox=GROUND)

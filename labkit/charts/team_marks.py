@@ -37,7 +37,7 @@ def team_styles(histories: Sequence[RunHistory]) -> list[Style]:
 def draw_stints(
     panel: Panel, history: RunHistory, edges: dict[str, tuple[float, float]], scale: float
 ) -> None:
-    """Draw the ground behind a timeline's bars. ``edges`` has each row's top and bottom, in units of ``scale`` inches."""
+    """Draw the ground behind a timeline's bars. ``edges`` has the rows' tops and bottoms, in ``scale`` inches."""
     bars: dict[Style, list[tuple[float, ...]]] = {RUNNING: [], STARTING: []}
     for worker, *times in history.stints:
         requested, connected, left = (min(time, history.end) for time in times)

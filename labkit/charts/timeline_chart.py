@@ -44,6 +44,7 @@ LEGIBLE_SCALE = 0.5
 LEGIBLE_LANE_SCALE = 0.8
 MOST_HIGH_ROWS = 16  # workers; with more of them parallel tasks make no row higher
 MAX_TALL_POOL_LANES = 24  # of all pools together; the same applies beyond this
+MIN_CAPTION_PHRASES = 2  # the tasks and the workers
 SHORTEST_AXIS = 0.001  # seconds
 AXIS_STRETCH = 1.02  # the length of the time axis, relative to the longest run
 EDGE_SHARE = 0.1  # of the time axis; a label that is centered this close to an end could stick out
@@ -188,23 +189,25 @@ def _titled_chart(runs: Sequence[ChartInput], target: Target, time_scale: TimeSc
         sentences = with_names(runs, sentences)
     chart = target.surface(title, " ".join(sentences))
     if not target.axes and not target.compact:
-        chart.footnote(_caption(histories, chart.width - 3 * PAD))
+        for line in reversed(_caption(histories, chart.width - 3 * PAD)):
+            chart.footnote(line)
     chart.caveat(time_scale.note)
     if target.axes or target.format.title is not None:
         chart.footnote(_caveats(runs, with_row_notes=bool(target.axes)))
     return chart
 
 
-def _caption(histories: Sequence[RunHistory], width: float) -> str:
-    """Return the source, after as much of the setup as fits on the same line."""
+def _caption(histories: Sequence[RunHistory], width: float) -> list[str]:
+    """Return the lines that give the setup and the source. A small chart leaves out details to fit on a screen."""
     sources = {FROM_TAP if history.any_foreign else FROM_WORKERS for history in histories}
     if all(history.facts.conditions.simulated for history in histories):
         sources = {FROM_MODEL}
     source = f"Source: {' and '.join(sorted(sources))}"
     setup = setup_of([history.facts for history in histories])
-    while setup and len(caption_lines([*setup, source], width)) > 1:
+    is_small = sum(len(history.rows) for history in histories) <= MOST_HIGH_ROWS
+    while is_small and len(setup) > MIN_CAPTION_PHRASES and len(caption_lines([*setup, source], width)) > 1:
         setup.pop()
-    return " ".join(caption_lines([*setup, source], width))
+    return caption_lines([*setup, source], width)
 
 
 def _add_panels(chart: Surface, layout: _RowLayout, axis_end: float) -> list[Panel]:

@@ -132,7 +132,9 @@ def _group_done(group: Group, runs: Sequence[_Run]) -> str:
         return ""
     early = runs[ends.index(min(ends))]
     late = runs[ends.index(max(ends))]
-    tasks = group.name if group.name.endswith("tasks") else f"the tasks of {group.name}"
+    tasks = group.name
+    if not tasks.endswith("tasks"):
+        tasks += "' tasks" if tasks.endswith("s") else "'s tasks"
     return (
         f"With {early.name}, {tasks} were done after {time_range([min(ends)])};"
         f" with {late.name}, only after {time_range([max(ends)])}"

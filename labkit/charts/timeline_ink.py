@@ -69,6 +69,8 @@ def pool_thin_bars(panel: Panel, bars: Mapping[Style, Bars], end: float) -> dict
         pooled = boxes[is_pooled]
         for top, bottom in np.unique(pooled[:, 2:], axis=0):
             by_lane.setdefault((top, bottom), {})[style] = pooled[pooled[:, 2] == top]
+    outlines = []
+    colors = []
     for (top, bottom), pooled_bars in by_lane.items():
         # A column ends where a separate bar begins, so that the bar hides none of the column's ink.
         cuts = [boxes[boxes[:, 2] == top, :2].ravel() for boxes in separate.values()]
@@ -76,11 +78,12 @@ def pool_thin_bars(panel: Panel, bars: Mapping[Style, Bars], end: float) -> dict
         shares = np.array([_shares(boxes, edges) for boxes in pooled_bars.values()])
         heights = shares.cumsum(axis=0) / np.maximum(1.0, shares.sum(axis=0))
         # The layers overlap, tallest first, because the background would show through a seam.
-        outlines = [
+        outlines += [
             np.column_stack([edges.repeat(2), np.pad(height.repeat(2), 1) * (top - bottom) + bottom])
             for height in heights[::-1]
         ]
-        colors = [style.colour for style in reversed(pooled_bars)]
+        colors += [style.colour for style in reversed(pooled_bars)]
+    if outlines:
         layers = PolyCollection(outlines, facecolors=colors, linewidths=0, snap=False, zorder=1.9)
         panel.add_collection(layers, autolim=False)
     return separate
@@ -96,11 +99,13 @@ def widened(bars: Bars, min_width: float, end: float) -> Bars:
 def draw_bars(panel: Panel, bars: Bars, **look: Any) -> None:
     """Draw separate bars with the keyword arguments of a collection. Narrow bars get thinner outlines."""
     start, stop, top, bottom = bars.T
-    left, right = panel.get_xlim()
-    points = (stop - start) / (right - left) * panel.inches[0] * POINTS_PER_INCH
-    look["linewidth"] = np.minimum(look["linewidth"], MAX_OUTLINE * points)
-    corners = np.stack([start, top, start, bottom, stop, bottom, stop, top], axis=1).reshape(-1, 4, 2)
-    panel.add_collection(PolyCollection(list(corners), **{"zorder": 2, **look}), autolim=False)
+    if look["linewidth"]:
+        left, right = panel.get_xlim()
+        points = (stop - start) / (right - left) * panel.inches[0] * POINTS_PER_INCH
+        look["linewidth"] = np.minimum(look["linewidth"], MAX_OUTLINE * points)
+    # matplotlib is much faster with one array than with a list, although its annotations ask for a list.
+    corners: Any = np.stack([start, top, start, bottom, stop, bottom, stop, top], axis=1).reshape(-1, 4, 2)
+    panel.add_collection(PolyCollection(corners, **{"zorder": 2, **look}), autolim=False)
 
 
 def draw_dividers(panel: Panel, bars: Bars, end: float, second: float) -> None:

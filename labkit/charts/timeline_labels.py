@@ -106,7 +106,7 @@ class TimelineLabels:
             is_covered = True
         elif style.hatch:
             bottom = self.timeline.hatch_top(top, bottom)
-        ground = {**GROUND, "facecolor": style.colour} if is_covered else None
+        ground = {**GROUND, "facecolor": style.colour, "pad": 0} if is_covered else None
         y = (top + bottom) / 2
         self.panel.write(x, y, text, ha="center", zorder=4, bbox=ground, color=ink_on(style.colour))
 

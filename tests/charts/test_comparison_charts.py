@@ -70,7 +70,8 @@ def all_text(chart):
     ],
 )
 def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_height, tab):
-    chart = charts.comparison_charts(make(), compact)[tab]()
+    comparison = make()
+    chart = charts.comparison_charts(comparison, compact)[tab]()
     assert chart.png()
     assert chart.get_figwidth() * CSS_PIXELS <= (840 if compact else 960)
     if compact and tab == "Worker load":
@@ -78,6 +79,8 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
         max_height = 400  # with headings of three lines
     elif tab == "Worker load" and len(chart.axes) > 6:
         max_height = 660  # with two tiers of panels
+    elif tab == "Timeline" and comparison[0].workers > 16:
+        max_height = 660  # so that every worker's row stays visible
     assert round(chart.get_figheight() * CSS_PIXELS) <= max_height
     renderer = chart.canvas.get_renderer()
     with charts.text_metrics.without_glyph_warnings():
@@ -168,7 +171,7 @@ def test_an_invalid_ideal_time_is_refused(ideal):
 def bars_by_colour(chart):
     counts = {}
     for bars in chart.axes[0].collections:
-        if bars.get_label() == "running":
+        if bars.get_label() == "running" or bars.get_hatch():
             continue
         colour = to_hex(bars.get_facecolor()[0])
         counts[colour] = counts.get(colour, 0) + len(bars.get_paths())

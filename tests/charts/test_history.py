@@ -265,7 +265,7 @@ def test_the_timeline_has_the_reason_of_every_closure_also_for_publishers():
     )
     chart = timeline(run)
     written = set(words(chart))
-    assert {"a.py", "sender", "403 ACCESS_REFUSED"} <= written
+    assert {"a.py", "sender", "403 ACCESS_REFUSED - Login was refused"} <= written
     assert any(text.startswith("406 PRECONDITION_FAILED") for text in written)
     assert "At 1.0 s, the broker closed a.py's channel: 406 PRECONDITION_FAILED - unknown" in chart.sentence
 

@@ -1,0 +1,150 @@
+"""A run's timeline and a comparison's draw the record, keep every worker visible, and cover nothing."""
+
+import re
+
+import numpy as np
+import pytest
+from matplotlib.collections import PolyCollection
+from matplotlib.colors import to_hex
+from support import simulated_runs, tapped_runs
+from support.chart_text import text_problems, words, written
+from support.generated_comparisons import SIZES, generated
+
+from labkit import charts, tasks
+from labkit.charts import colours
+from labkit.charts.comparison_frame import as_comparison
+from labkit.charts.timeline_findings import idle_share
+from labkit.charts.timeline_ink import DIVIDER
+from labkit.compare import simulate
+from labkit.ledger import Kind, Ledger
+from labkit.results.run_history import history_of
+
+FINISHED = (colours.DONE, colours.REDELIVERED, *colours.SERIES)
+MIN_ROW_PIXELS = 3
+
+
+def boxes(panel, colors):
+    """Return the start, the stop, the top and the bottom of each bar that has one of these colors."""
+    rows = []
+    for bars in panel.findobj(PolyCollection):
+        if len(bars.get_facecolor()) and to_hex(bars.get_facecolor()[0]) in colors:
+            rows += [path.vertices[[0, 2]].T.ravel() for path in bars.get_paths()]
+    return np.array(rows)
+
+
+def both_timelines(run):
+    return [charts.timeline(run), charts.timeline(as_comparison([run]))]
+
+
+def numbers_in(text):
+    """Return the numbers outside of strategies' names."""
+    return [float(number) for number in re.findall(r"\d+\.?\d*", re.sub("“.*?”", "", text))]
+
+
+@pytest.mark.parametrize(("seed", "size"), list(enumerate(SIZES)), ids=str)
+def test_a_comparison_shows_every_worker_and_every_finished_task(seed, size):
+    comparison = generated(seed, *size)
+    chart = charts.timeline(comparison)
+    assert text_problems(chart) == []
+    (panel,) = chart.axes
+    bars = boxes(panel, FINISHED)
+    grounds = boxes(panel, [colours.PALE])
+    for number, result in enumerate(comparison):
+        frame = result.run.to_dataframe().dropna(subset="finished")
+        in_band = bars[np.abs(bars[:, 2] - number) < 0.5]
+        # A bar is at least a pixel or two wide.
+        assert sorted(in_band[:, 1]) == pytest.approx(sorted(frame["finished"]), abs=result.makespan / 100)
+        assert len(set(in_band[:, 2])) == frame["worker"].nunique()
+        assert len({top for top in grounds[:, 2] if abs(top - number) < 0.5}) == size[1]
+    pixels = (grounds[:, 3] - grounds[:, 2]) * panel.bbox.height / len(comparison)
+    assert pixels.min() > MIN_ROW_PIXELS - 0.01
+
+
+@pytest.mark.parametrize(("seed", "size"), [(1, (2, 2)), (2, (4, 8)), (3, (8, 64))], ids=str)
+def test_no_text_overlaps_in_a_compact_comparison_or_in_a_list_of_runs(seed, size):
+    comparison = generated(seed, *size)
+    assert text_problems(charts.timeline(comparison, compact=True)) == []
+    chart = charts.timeline(comparison.runs)
+    assert text_problems(chart) == []
+    assert chart.get_figheight() < 25
+    caption = " ".join(text.get_text() for text in chart.texts)
+    assert f"{size[1]} workers" in caption and "Source" in caption
+
+
+def test_only_a_long_task_is_a_long_stretch_without_a_line():
+    workload = [tasks.timed(seconds) for seconds in [0.02] * 500 + [5.0] + [0.1] * 100]
+    comparison = simulate(["prefetch"], workload, 1, seconds_per_dot=1.0)
+    for chart in both_timelines(comparison.runs[0]):
+        (divider,) = (line for line in chart.axes[0].lines if line.get_alpha() == DIVIDER["alpha"])
+        times = np.unique([0, *divider.get_xdata()[::3], comparison[0].makespan])
+        *_, second_longest, longest = sorted(np.diff(times))
+        assert longest == pytest.approx(5, abs=0.2)
+        assert second_longest < 0.3
+
+
+@pytest.mark.parametrize("ending", [[], [(3, "Ada", "stop")], [(3, "Ada", "crash")]])
+def test_a_task_that_was_processed_but_never_acknowledged_is_marked(ending):
+    events = [(0, "Ada", "on", "manual")]
+    for number in (1, 2, 3):
+        events += [(number - 1, "Ada", step, number) for step in ("to", "start")]
+        events.append((number, "Ada", "finish", number))
+        if number != 2:
+            events.append((number, "Ada", "ack", number))
+    for chart in both_timelines(tapped_runs.ledger(*events, *ending, published=3)):
+        assert boxes(chart.axes[0], [colours.UNACKNOWLEDGED])[:, :2].tolist() == [[1, 2]]
+        assert boxes(chart.axes[0], [colours.DONE])[:, :2].tolist() == [[0, 1], [2, 3]]
+        assert "never acknowledged" in words(chart)
+
+
+@pytest.mark.parametrize("closed_at", [0.1, 1.0, 1.5, 2.0])
+def test_the_reason_for_a_closure_covers_no_bar_number_or_crash(closed_at):
+    events = [(0.0, Kind.CONNECTED, None, "Ada", "automatic")]
+    for number in (1, 2):
+        events += [
+            (0.0, Kind.PUBLISHED, f"t-{number}", None, None),
+            (0.0, Kind.DELIVERED, f"t-{number}", "Ada", None),
+        ]
+        events.append((number - 1.0, Kind.STARTED, f"t-{number}", "Ada", None))
+        events.append((float(number), Kind.FINISHED, f"t-{number}", "Ada", None))
+    events.append(
+        (closed_at, Kind.CHANNEL_CLOSED, None, "Ada", "406 PRECONDITION_FAILED - unknown delivery tag 1")
+    )
+    events.append((2.05, Kind.CRASHED, None, "Ada", None))
+    chart = charts.timeline(Ledger.from_events(sorted(events, key=lambda event: event[0])))
+    assert text_problems(chart) == []
+    assert {"1", "2"} <= set(words(chart))
+    (panel,) = chart.axes
+    (reason,) = (text.get_window_extent() for text in written(chart) if text.get_text().startswith("406"))
+    covered = [line.get_window_extent() for line in panel.lines]
+    for bars in panel.findobj(PolyCollection):
+        covered += [path.get_extents(panel.transData) for path in bars.get_paths()]
+    assert len(covered) == 3
+    assert not any(map(reason.overlaps, covered))
+
+
+def test_the_title_says_for_how_long_one_worker_kept_the_others_waiting():
+    workload = [tasks.timed(seconds) for seconds in [4, 1] * 4]
+    comparison = simulate(["round-robin", "prefetch"], workload, 2, seconds_per_dot=1.0)
+    expected = [16, 12, comparison[1].makespan]
+    assert numbers_in(charts.timeline(comparison).title) == pytest.approx(expected, abs=0.1)
+
+
+def test_the_title_counts_the_tasks_that_a_crash_cost():
+    assert numbers_in(charts.timeline(simulated_runs.crash()).title.partition(",")[2]) == [10, 5]
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_the_idle_share_is_the_gray_part_of_the_picture(seed):
+    comparison = generated(seed, 1, 5)
+    (panel,) = charts.timeline(comparison).axes
+    busy = np.diff(boxes(panel, [*FINISHED, colours.TROUBLE])[:, :2]).sum()
+    running = np.diff(boxes(panel, [colours.PALE])[:, :2]).sum()
+    assert idle_share(history_of(comparison[0].facts)) == pytest.approx(1 - busy / running, abs=0.01)
+
+
+def test_a_crash_at_the_end_of_a_band_stays_clear_of_its_label():
+    chart = charts.timeline(as_comparison([tapped_runs.handed_over(), tapped_runs.killed()]))
+    assert text_problems(chart) == []
+    crosses = [line.get_window_extent() for line in chart.axes[0].lines if line.get_marker() == "X"]
+    assert len(crosses) == 2
+    assert not any(cross.overlaps(text.get_window_extent()) for cross in crosses for text in written(chart))
