@@ -45,6 +45,7 @@ class Areas:
     """The ``Form`` with areas."""
 
     unit = "messages"
+    scale_name = ""
 
     def __init__(self, content: Content, look: Look, *, compact: bool = False) -> None:
         self._content = content
@@ -55,7 +56,7 @@ class Areas:
         self._needs = [
             RowNeed(top, name.count("\n") + 1) for top, name in zip(tops, self._names, strict=True)
         ]
-        self.legend = [_styles(content)]
+        self.legend = _styles(content)
         self.numbers = content.costs()
         self.min_height = look.line * sum(max(MIN_ROW, need.name_lines) for need in self._needs)
         self.ample_height = 0.0 if compact else readable_height(self._needs, look.line)

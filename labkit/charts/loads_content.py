@@ -29,7 +29,8 @@ class Form(Protocol):
     """A way to draw the ``Content``. Lengths are in inches, and heights are those of one panel.
 
     Attributes:
-        legend: The marks to explain. Each list starts on a new line, unless it fits behind the previous one.
+        scale_name: What the first entries of the legend measure, or "" if they aren't a scale.
+        legend: The marks to explain.
         unit: The label of the y-axis, or "".
         numbers: Numbers to write below the panels, one for each run, by their label.
         min_height: The height below which the form can't be read.
@@ -39,7 +40,8 @@ class Form(Protocol):
         totals_width: The room that it needs to the right, once it has been laid out.
     """
 
-    legend: list[list[Style]]
+    scale_name: str
+    legend: list[Style]
     unit: str
     numbers: dict[str, list[str]]
     min_height: float

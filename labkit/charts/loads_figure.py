@@ -56,7 +56,7 @@ class LoadChart(Chart):
         form = FORMS[style or _suitable_style(content)](content, look, compact=self.compact)
         # The text beside a compact chart gives the setup.
         caption = content.sources() if self.compact else [workload, *content.setup(), *content.sources()]
-        footer = self._add_footer(form.legend, caption)
+        footer = self._add_footer(form, caption)
         header = LINE_GAP
         if self.get_suptitle():
             lines = self._heading.get_text().count("\n") + 1
@@ -103,11 +103,12 @@ class LoadChart(Chart):
             if index % grid.columns == 0:
                 self.text(left - PAD, height, label, ha="right", **style)
 
-    def _add_footer(self, legend: Sequence[Sequence[Style]], caption: Sequence[str]) -> float:
+    def _add_footer(self, form: Form, caption: Sequence[str]) -> float:
         """Add the legend above the caption, or beside it if both fit on one line, and return their height."""
         look = self.look
         room = self.get_figwidth() - 2 * PAD
-        legend_lines = _legend_lines(legend, room, look)
+        heading = [Style(f"{form.scale_name}:", "none", edge="none")] if form.scale_name else []
+        legend_lines = _legend_lines([*heading, *form.legend], room, look)
         text_lines = caption_lines(caption, room / look.zoom)
         style = look.tight_text_style(color=GREY, va="bottom", transform=self.dpi_scale_trans)
         bottom = LINE_GAP
@@ -125,7 +126,7 @@ class LoadChart(Chart):
                 handles=[style.in_key() for style in styles],
                 ncols=len(styles),
                 loc="lower left",
-                bbox_to_anchor=(PAD - indent if styles[0].edge == "none" else PAD, bottom),
+                bbox_to_anchor=(PAD - indent if styles[0] in heading else PAD, bottom),
                 bbox_transform=self.dpi_scale_trans,
                 labelcolor=INK,
                 prop={"family": list(look.font), "size": look.size},
@@ -142,7 +143,8 @@ def draw_on(surface: CallerAxes, content: Content, headings: Sequence[str], styl
     panels = surface.panels()
     form: Form = FORMS[style or _suitable_style(content)](content, look)
     surface.footnote(f"{SEPARATOR.join(content.sources())}.")
-    surface.key(entry for entries in form.legend for entry in entries)
+    surface.footnote(form.scale_name and f"Color: {form.scale_name.lower()}.")
+    surface.key(form.legend)
     panels[0].name_y(form.unit.capitalize())
     for panel, heading in zip(panels, headings, strict=True):
         panel.head(heading)
@@ -168,15 +170,12 @@ def _set_time_axis(axes: Axes, content: Content, width: float, inset: float, loo
     axes.set_xlim(0, content.seconds * (width + inset) / width)
 
 
-def _legend_lines(groups: Sequence[Sequence[Style]], room: float, look: Look) -> list[list[Style]]:
+def _legend_lines(styles: Sequence[Style], room: float, look: Look) -> list[list[Style]]:
     lines: list[list[Style]] = []
-    for group in filter(None, groups):
-        if not lines or _legend_width([*lines[-1], *group], look) > room:
+    for style in styles:
+        if not lines or _legend_width([*lines[-1], style], look) > room:
             lines.append([])
-        for style in group:
-            if lines[-1] and _legend_width([*lines[-1], style], look) > room:
-                lines.append([])
-            lines[-1].append(style)
+        lines[-1].append(style)
     return lines
 
 

@@ -92,7 +92,10 @@ class HeatMap:
         self.usual_height = self._strips + look.line * lines
         self.min_height = self._strips + look.line * max(min(self._count, 3), THINNEST_ROW * self._count)
         self._has_dots = self._count <= MAX_DOTTED_ROWS
-        self.legend = [self._color_scale(), self._marks()]
+        has_own = any(curve.peak for run in content.runs for curve in run.series.own.values())
+        self.scale_name = "Unacked + own queue" if has_own else "Unacked messages"
+        has_load = any(run.peak for run in content.runs)
+        self.legend = [ZERO, *(self._levels if has_load else []), *self._marks()]
         self.numbers = content.costs() or ({} if compact else content.peaks())
         name_lines = "\n".join([*self._names, *self._queue_names]).splitlines()
         self._queue_pad = (
@@ -133,12 +136,6 @@ class HeatMap:
             self._label_y_axis(axes)
 
     # --- the legend --------------------------------------------------------------------------
-
-    def _color_scale(self) -> list[Style]:
-        has_own = any(curve.peak for run in self._content.runs for curve in run.series.own.values())
-        heading = "Unacked + own queue:" if has_own else "Unacked messages:"
-        is_empty = not any(run.peak for run in self._content.runs)
-        return [Style(heading, "none", edge="none"), ZERO, *([] if is_empty else self._levels)]
 
     def _marks(self) -> list[Style]:
         content = self._content

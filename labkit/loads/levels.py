@@ -10,7 +10,7 @@ MAX_LEVELS = 7  # above zero; the eye can't match more shades of one color to a 
 # The shades of those levels, lightest first. Amber is the color of unacknowledged messages.
 SHADES = ("#fbe3a6", "#f6c659", "#e8a010", "#c47600", "#9a4f00", "#692e00", "#331300")
 # On a dark page, the highest load is the brightest.
-DARK_SHADES = ("#4d3a10", "#7a5610", "#a87410", "#d39416", "#f2b63c", "#ffd98a", "#fff4d6")
+DARK_SHADES = ("#5a4312", "#805a10", "#a87410", "#d39416", "#f2b63c", "#ffd98a", "#fff4d6")
 
 
 def level_limits(peak: int) -> list[int]:
