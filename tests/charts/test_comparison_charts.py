@@ -81,6 +81,8 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
         max_height = 660  # with two tiers of panels
     elif tab == "Timeline" and comparison[0].workers > 16:
         max_height = 660  # so that every worker's row stays visible
+    if tab == "Waits":
+        max_height *= 1.5  # each of the two classes has a panel with every strategy's name
     assert round(chart.get_figheight() * CSS_PIXELS) <= max_height
     renderer = chart.canvas.get_renderer()
     with charts.text_metrics.without_glyph_warnings():
@@ -231,7 +233,9 @@ def test_the_tap_is_the_source_of_a_commands_times(commands):
 
 
 def test_a_comparison_without_results_has_charts_that_say_so():
-    for draw in charts.comparison_charts(Comparison(())).values():
+    drawers = charts.comparison_charts(Comparison(()))
+    assert drawers.pop("Waits")().title == "There are no waits to show"
+    for draw in drawers.values():
         assert draw().title == "There is nothing to compare yet"
 
 

@@ -52,7 +52,7 @@ def test_everything_that_shows_a_simulated_result_says_so(tmp_path):
     texts = [comparison.headline, str(loaded).splitlines()[0], saved[0].summary(), saved[0].explain()]
     texts += [draw().sentence for draw in charts.comparison_charts(comparison).values()]
     texts.append(charts.timeline(saved[0]).sentence)
-    assert len(texts) == 8
+    assert len(texts) == 9
     assert all("simulated" in text.lower() for text in texts)
     with comparison.to_csv(tmp_path / "table.csv").open(encoding="utf-8") as file:
         assert [row["simulated"] for row in csv.DictReader(file)] == ["1"] * 3
