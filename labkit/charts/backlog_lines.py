@@ -15,6 +15,7 @@ from labkit.charts.comparison_frame import missing_label
 from labkit.charts.line_labels import Numbers
 from labkit.charts.waits_text import has_publish_times, has_unseen_tasks, strategies_text, where_missing
 from labkit.ledger import Kind
+from labkit.results.chance import may_be_chance
 from labkit.results.comparison import Result
 from labkit.results.facts import RunFacts
 from labkit.results.measures import TOTAL_TIME
@@ -162,6 +163,8 @@ def _by_duration(backlogs: Sequence[Backlog]) -> Finding | None:
     if slowest.is_sampled or len({backlog.result.facts.conditions.speed_up for backlog in backlogs}) > 1:
         return None
     if TOTAL_TIME.is_noise(fastest.end, slowest.end) or not TOTAL_TIME.beats(fastest.result, slowest.result):
+        return None
+    if may_be_chance(fastest.result, slowest.result, [TOTAL_TIME]):
         return None
     best = [
         backlog

@@ -127,3 +127,12 @@ def test_the_chart_of_a_study_keeps_a_warning_but_not_its_advice():
     caption = " ".join(reversed([text.get_text() for text in curves.chart().texts]))
     assert warning in caption
     assert advice not in caption
+
+
+@pytest.mark.parametrize(("is_random", "expected"), [(False, ["fast", "slow"]), (True, [])])
+def test_a_lead_that_may_be_chance_stays_out_of_the_title(is_random, expected):
+    jobs = workload(*[1.0] * 40)
+    about = {"random_workload": is_random}
+    slow = simulated("slow", jobs, 2, speeds=[1, 1], about=about)
+    fast = simulated("fast", jobs, 2, speeds=[1.1, 1.1], about=about)
+    assert named(charts.backlog(Comparison((slow, fast)))) == expected
