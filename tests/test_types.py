@@ -44,7 +44,7 @@ CHOICES = (  # a call, a valid value, and a value that mypy has to refuse
     ("lab.processes(1, 'q', ack={!r})", "automatic", "auto"),
     ("lab.queue('q', type={!r})", "quorum", "qourum"),
 )
-CHARTS_OF_RUNS = ("backlog", "comparison", "comparison_charts", "loads", "timeline")
+CHARTS_OF_RUNS = ("backlog", "comparison", "comparison_charts", "loads", "timeline", "waits")
 CHART_ARGUMENTS = ("run", "run.ledger", "run.loads", "[run, run]", "{1: run}")
 
 

@@ -22,7 +22,7 @@ MAX_FAULTS_NAMED = 2
 
 def setup_of(runs: Sequence[RunFacts]) -> list[str]:
     """Return the runs' tasks, workers, speeds, latency and faults, as phrases. What wasn't recorded is left out."""
-    parts = [_tasks(runs), _team(runs), _latency(runs), *_faults(runs)]
+    parts = [_tasks(runs), _team(runs), _slots(runs), _latency(runs), *_faults(runs)]
     return [part for part in parts if part]
 
 
@@ -51,10 +51,12 @@ def _team(runs: Sequence[RunFacts]) -> str:
         team += " in all"
     elif any(facts.scaling for facts in runs):
         team += " at the peak"
-    slots = [facts.conditions.slots_of(worker) for facts in runs for worker in facts.workers]
-    if max(slots, default=1) > 1:
-        team += f" with {value_range(slots)} slots each"
     return f"{team}{_speeds(runs)}"
+
+
+def _slots(runs: Sequence[RunFacts]) -> str:
+    slots = [facts.conditions.slots_of(worker) for facts in runs for worker in facts.workers]
+    return f"{value_range(slots)} slots per worker" if max(slots, default=1) > 1 else ""
 
 
 def _counted(counts: Sequence[int], noun: str) -> str:

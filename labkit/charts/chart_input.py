@@ -31,11 +31,15 @@ class ChartInput:
     def __init__(self, name: str, run: Run) -> None:
         self.name = name
         self.run = run
-        self.ledger = run.facts.ledger
         self.loads = run.loads
         self.about = run.about
         self.facts = run.facts
         self.in_order = run.facts.conditions.in_order
+
+    @property
+    def ledger(self) -> Ledger:
+        """The run's record. A simulated run builds it only when it's needed, which takes a while."""
+        return self.facts.ledger
 
     @property
     def history(self) -> RunHistory:

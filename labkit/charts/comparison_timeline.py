@@ -9,7 +9,9 @@ from functools import partial
 from typing import NamedTuple
 
 from matplotlib.artist import Artist
+from matplotlib.collections import LineCollection
 from matplotlib.lines import Line2D
+from matplotlib.transforms import ScaledTranslation
 
 from labkit.base.words import some
 from labkit.charts import timeline_findings, timeline_key, timeline_text
@@ -28,6 +30,7 @@ from labkit.charts.comparison_frame import (
     row_names,
     time_scale,
 )
+from labkit.charts.strategy_lines import run_colors
 from labkit.charts.target import Surface, Target, render
 from labkit.charts.team_marks import team_styles
 from labkit.charts.text_metrics import names_in, shorten, width_of
@@ -53,8 +56,10 @@ MAX_ROOMY_ROWS = 8  # so few have room for their names
 MAX_NAMED_ROWS = 32  # up to which a chart grows to name the workers, if their speeds differ
 ROW_GAP_SHARE = 0.12
 LATE_SHARE = 0.8  # of a run; the mark of a later crash can reach beyond the end of a short band
+STRIPE_WIDTH = 3.0  # points
 
 # All in inches
+STRIPE_OFFSET = 0.05
 ROW_HEIGHT = 0.42
 SLOT_HEIGHT = 0.3
 THIN_ROW = 10 / DPI  # rows only get thinner than this once they take more than ALL_ROWS together
@@ -184,6 +189,7 @@ def _add_panels(chart: Surface, comparison: Comparison, band_height: float, targ
         if len(panels) == 1:
             panel.set_ylim(len(comparison) - 0.5, -0.5)
             panel.name_rows(range(len(comparison)), row_names(comparison, band_height), linespacing=1.0)
+            _mark_strategies(panel, comparison)
         else:
             panel.set(ylim=(number + 0.5, number - 0.5), yticks=[])
             panel.head(one_line(comparison[number].name))
@@ -194,6 +200,16 @@ def _add_panels(chart: Surface, comparison: Comparison, band_height: float, targ
         else:
             panel.tick_params(axis="x", pad=4)
     return panels
+
+
+def _mark_strategies(panel: Panel, comparison: Comparison) -> None:
+    """Draw a stripe in each strategy's color between its name and its band."""
+    stripes = [[(0, number - 0.4), (0, number + 0.4)] for number in range(len(comparison))]
+    shift = ScaledTranslation(-STRIPE_OFFSET * panel.look.zoom, 0, panel.figure.dpi_scale_trans)
+    colors = run_colors([result.run for result in comparison])
+    lines = LineCollection(stripes, colors=colors, linewidth=STRIPE_WIDTH, clip_on=False)
+    lines.set(transform=panel.get_yaxis_transform() + shift, in_layout=False)
+    panel.add_collection(lines, autolim=False)
 
 
 def _row_count(bands: Sequence[_Band]) -> int:

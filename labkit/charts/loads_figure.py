@@ -11,6 +11,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from matplotlib.axes import Axes
+from matplotlib.collections import LineCollection
+from matplotlib.transforms import ScaledTranslation
 
 from labkit.charts.caller_axes import CallerAxes
 from labkit.charts.caption import SEPARATOR, caption_lines
@@ -32,6 +34,9 @@ LEGEND: dict[str, Any] = {
     "handletextpad": 0.35, "columnspacing": 0.8, "labelspacing": 0.1,
 }  # fmt: skip
 LEGEND_LINE = 1.12  # lines of text
+RULE_WIDTH = 2.5  # points
+RULE_LABEL = "_strategy"
+HEADING_PAD = 0.09
 COLUMN_GAP = 0.14
 LINE_GAP = 0.06
 
@@ -75,10 +80,10 @@ class LoadChart(Chart):
             if not has_y_axis:
                 axes.set_yticks([])
             # With fixed positions, matplotlib doesn't measure every tick to place these.
-            heading_style = look.tight_text_style(
-                weight=grid.heading_weight, color=colors[index] if colors else INK
-            )
-            axes.set_title(heading, loc="left", y=1, pad=3, **heading_style)
+            heading_style = look.tight_text_style(weight=grid.heading_weight)
+            axes.set_title(heading, loc="left", y=1, pad=72 * grid.heading_pad, **heading_style)
+            if colors:
+                _underline_heading(axes, colors[index], grid.heading_pad)
             axes.xaxis.set_label_coords(0.5, -0.1)
             axes.yaxis.set_label_coords((PAD / 2 + look.line - grid.left) / grid.width, 0.5)
             self._write_numbers(form.numbers, index, grid, footer)
@@ -160,6 +165,16 @@ def draw_on(surface: CallerAxes, content: Content, headings: Sequence[str], styl
     return surface
 
 
+def _underline_heading(axes: Axes, color: str, pad: float) -> None:
+    """Draw a rule in the strategy's color, in the ``pad`` between a panel and its heading."""
+    place = axes.transAxes + ScaledTranslation(0, pad / 4, axes.figure.dpi_scale_trans)
+    rule = LineCollection(
+        [[(0, 1), (1, 1)]], colors=color, linewidth=RULE_WIDTH, transform=place, clip_on=False
+    )
+    rule.set(label=RULE_LABEL, zorder=3)
+    axes.add_collection(rule, autolim=False)
+
+
 def _suitable_style(content: Content) -> str:
     return "areas" if suits_areas(content) else "heatmap"
 
@@ -213,7 +228,10 @@ class _Grid:
             self.headings, self.heading_weight, are_whole = _wrapped(headings, room)
             if are_whole:
                 break
+        self.heading_pad = HEADING_PAD * look.zoom
         self._above = look.line * max(len(heading.splitlines()) for heading in self.headings)
+        if any(headings):
+            self._above += self.heading_pad / 2
         self._below = look.line * (1 + len(form.numbers)) + LINE_GAP * (2 if form.numbers or tiers > 1 else 1)
 
     def fit_height(self, frame: float, max_height: float, figsize: Size | None) -> None:

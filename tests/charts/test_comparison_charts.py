@@ -77,8 +77,10 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
     if compact and tab == "Worker load":
         assert axes_share(chart) >= 0.5
         max_height = 400  # with headings of three lines
-    elif tab == "Worker load" and len(chart.axes) > 6:
-        max_height = 660  # with two tiers of panels
+    elif tab == "Worker load":
+        max_height = 660 if len(chart.axes) > 6 else 560  # with two tiers of panels, or one
+        if comparison[0].workers > 16:
+            max_height = 760  # so that every worker's row stays visible
     elif tab == "Timeline" and comparison[0].workers > 16:
         max_height = 660  # so that every worker's row stays visible
     if tab == "Waits":

@@ -7,6 +7,7 @@ import pandas
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from matplotlib.colors import to_hex
 from matplotlib.figure import Figure
 from support.chart_text import text_problems, words
 from support.color_vision import contrast, worst_distance
@@ -19,6 +20,7 @@ from support.simulated_runs import simulated, workload
 from labkit import charts
 from labkit.charts import colours, loads_contrast
 from labkit.charts.comparison_frame import inputs_of
+from labkit.charts.loads_figure import RULE_LABEL
 from labkit.charts.loads_marks import REALLY_HELD, RUN_ENDED
 from labkit.charts.loads_run import RunLoads
 from labkit.charts.strategy_lines import run_colors
@@ -178,8 +180,15 @@ def test_a_heat_map_keeps_the_apis_zero_below_the_outlines():
 
 def test_a_heading_has_its_strategys_color():
     comparison = generated(1, 5, 2)
-    headings = [panel._left_title.get_color() for panel in charts.loads(comparison).axes]
-    assert headings == run_colors([result.run for result in comparison])
+    rules = [
+        line
+        for panel in charts.loads(comparison).axes
+        for line in panel.collections
+        if line.get_label() == RULE_LABEL
+    ]
+    assert [to_hex(rule.get_color()[0]) for rule in rules] == run_colors(
+        [result.run for result in comparison]
+    )
 
 
 def test_the_caption_has_the_speeds_the_latency_and_the_faults():

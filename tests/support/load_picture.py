@@ -4,6 +4,7 @@ import itertools
 
 from matplotlib.collections import PathCollection, PolyCollection
 
+from labkit.charts.loads_figure import RULE_LABEL
 from labkit.charts.loads_marks import NO_DATA, READY
 from labkit.charts.loads_panel import OWN, UNACKED
 
@@ -14,7 +15,7 @@ def baselines(panel):
     """Return each row's baseline by its name, from the top."""
     labeled = panel if panel.get_yticklabels(minor=True) else panel.figure.axes[0]
     names = [label.get_text().replace("\n", " ") for label in labeled.get_yticklabels(minor=True)]
-    y_axes = labeled.collections[-1].get_segments()
+    y_axes = [lines for lines in labeled.collections if lines.get_label() != RULE_LABEL][-1].get_segments()
     return {name: bottom[1] for name, (bottom, _) in zip(names, y_axes, strict=True)}
 
 
