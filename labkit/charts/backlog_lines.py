@@ -24,6 +24,7 @@ from labkit.results.simulated import SimulatedFacts
 
 MIN_RATIO = 1.25  # between two backlogs, for a title to contrast them
 MIN_DIFFERENCE = 2  # tasks
+PEAK = "peak"
 
 
 class Backlog:
@@ -106,13 +107,15 @@ def finding_of(backlogs: Sequence[Backlog]) -> Finding:
         return _by_average(backlogs) or _by_duration(backlogs) or _alike_on_average(backlogs)
     # The time of the last task says little about a backlog that was cleared several times.
     recurs = any(np.any(backlog.counts[:-1] == 0) for backlog in backlogs)
+    ends = [backlog.end for backlog in backlogs]
+    recurs = recurs and max(ends) <= MIN_RATIO * min(ends)
     measures = (_by_peak, _by_average, _by_duration) if recurs else (_by_peak, _by_duration, _by_average)
     return next(filter(None, (measure(backlogs) for measure in measures)), None) or _alike(backlogs)
 
 
 def _with_peaks(title: str, backlogs: Sequence[Backlog]) -> Finding:
     peaks = [backlog.peak for backlog in backlogs]
-    return Finding(title, "peak", [f"{peak:,}" for peak in peaks], [*map(float, peaks)])
+    return Finding(title, PEAK, [f"{peak:,}" for peak in peaks], [*map(float, peaks)])
 
 
 def _cleared_at(backlog: Backlog) -> str:
@@ -172,7 +175,7 @@ def _by_duration(backlogs: Sequence[Backlog]) -> Finding | None:
         if backlog is not slowest and not TOTAL_TIME.beats(fastest.result, backlog.result)
     ]
     limit = max(best, key=attrgetter("end")).end_text
-    cleared = f"The backlog was cleared in {limit} with {_names(best, backlogs)}"
+    cleared = f"The backlog was cleared within {limit} with {_names(best, backlogs)}"
     title = f"{cleared}, but took {slowest.end_text} with {quoted(slowest.result.name)}"
     values = [backlog.end_text for backlog in backlogs]
     return Finding(title, "cleared at", values, _heights_by_end(backlogs))
@@ -186,9 +189,8 @@ def _heights_by_end(backlogs: Sequence[Backlog]) -> list[float]:
 
 
 def _averages(backlogs: Sequence[Backlog]) -> dict[Backlog, float]:
-    """Return each backlog's average over the chart's whole time axis."""
-    end = max(backlog.end for backlog in backlogs) or 1.0
-    return {backlog: backlog.task_seconds / end for backlog in backlogs}
+    """Return each backlog's average until it was cleared."""
+    return {backlog: backlog.task_seconds / (backlog.end or 1.0) for backlog in backlogs}
 
 
 def _with_averages(title: str, averages: Collection[float]) -> Finding:

@@ -11,7 +11,7 @@ from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
 from labkit.base.words import duration, some
-from labkit.charts.backlog_lines import Backlog, finding_of
+from labkit.charts.backlog_lines import PEAK, Backlog, finding_of
 from labkit.charts.caller_axes import CallerAxes
 from labkit.charts.chart import BROKER_DOWN, Panel
 from labkit.charts.colours import ALARM, GREY, MIDDLE, PAPER, TROUBLE
@@ -80,7 +80,11 @@ def draw_overlay(comparison: Comparison, target: Target) -> Surface:
         name = one_line(backlog.result.name)
         _draw_line(panel, backlog, style | {"label": name}, end, marker_places(number, len(styles)))
         warning = "sampled" if backlog.is_sampled and not is_sampled else backlog.warning
-        labels.append(LineLabel(name, style, finding.heights[number], finding.values[number], warning))
+        # Only a peak, or a backlog that stays, has a height to point at.
+        is_linked = finding.heading == PEAK or bool(backlog.left)
+        labels.append(
+            LineLabel(name, style, finding.heights[number], finding.values[number], warning, is_linked)
+        )
     key = _draw_faults(panel, comparison)
     if isinstance(chart, CallerAxes):
         names = [label.name + f" ({label.warning})" * bool(label.warning) for label in labels]
@@ -166,8 +170,8 @@ def _extremes(times: Numbers, counts: Numbers) -> list[int]:
 
 
 def _draw_pointer(panel: Panel, backlog: Backlog, label: LineLabel, end: float) -> None:
-    """Lead the eye to a label, from the last point at which its line is at the label's height."""
-    if backlog.left:
+    """Lead the eye to a label, from the peak of its line."""
+    if backlog.left or not label.is_linked:
         return
     last = np.flatnonzero(backlog.counts >= min(label.height, np.nanmax(backlog.counts)))[-1]
     time = backlog.times[min(last + 1, len(backlog.times) - 1)]

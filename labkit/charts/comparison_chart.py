@@ -16,6 +16,7 @@ from labkit.charts.chart import LABEL_GAP, Chart, Panel, Size, Style
 from labkit.charts.colours import ALARM, GREY, INK, NEUTRAL, PALE, PAPER
 from labkit.charts.comparison_columns import (
     DONE,
+    MAX_COLUMNS,
     MEDIAN,
     NEVER_FINISHED,
     Column,
@@ -24,11 +25,11 @@ from labkit.charts.comparison_columns import (
 )
 from labkit.charts.comparison_frame import (
     FROM_WORKERS,
-    NAME_WIDTH,
     TWO_LINES,
     ComparedRuns,
     as_comparison,
     framed,
+    has_long_names,
     nothing_to_compare,
     one_line_footnote,
     row_names,
@@ -36,13 +37,14 @@ from labkit.charts.comparison_frame import (
 from labkit.charts.strategy_lines import run_colors
 from labkit.charts.target import Surface, Target, render
 from labkit.charts.text_metrics import SMALL, fit, shorten, width_of
+from labkit.charts.waits_text import strategies_text
 from labkit.errors import UsageError
 from labkit.results import verdict_text
 from labkit.results.chance import is_random
 from labkit.results.circumstances import close_rivals, names
 from labkit.results.comparison import Comparison
 from labkit.results.measures import WORKER_SECONDS
-from labkit.results.phrases import one_line, quoted
+from labkit.results.phrases import quoted
 from labkit.results.strategy_result import TIMING_ERROR, Result
 from labkit.results.verdict import Verdict
 
@@ -113,11 +115,37 @@ def _draw(results: Comparison, ideals: list[float | None], target: Target) -> Su
     columns = columns_of(results.verdict, ideals)
     verdict = verdict_text.text(results.verdict, "reader")
     sentence = f"{verdict} {describe_columns(results, columns)}"
-    chart = framed(results, verdict_text.title(results.verdict), sentence, FROM_WORKERS, target)
+    headline = verdict_text.title(results.verdict)
+    close_call = _close_call(results.verdict)
+    chart = framed(results, close_call or headline, sentence, FROM_WORKERS, target)
+    if close_call and not chart.compact:
+        chart.footnote(f"{headline}.", INK)
     _note_chance(chart, results.verdict)
     _note_cost(chart, results.verdict)
     baseline = results.baseline if len(results) > 1 else None
     return draw_columns(chart, results, columns, _winners(results.verdict), baseline)
+
+
+def _close_call(verdict: Verdict) -> str:
+    """Return a title for leaders that timing errors make impossible to rank, if they all clearly beat a strategy."""
+    doubt = verdict.doubt
+    if doubt is None or doubt.measure is None or doubt.reason not in ("busy", "speed-up"):
+        return ""
+    # Anything else that the verdict's headline has to say is more important.
+    if verdict.incomplete or any(_is_troubled(result) for result in verdict.results):
+        return ""
+    measure = doubt.measure
+    worst = max(verdict.complete, key=measure.value)
+    if not all(measure.beats(leader, worst) for leader in doubt.results):
+        return ""
+    limit = measure.text(max(doubt.results, key=measure.value))
+    leaders = strategies_text(doubt.results, len(verdict.results))
+    return f"{leaders} kept {measure.noun} within {limit}, versus {measure.text(worst)} with {quoted(worst.name)}"
+
+
+def _is_troubled(result: Result) -> bool:
+    conditions = result.facts.conditions
+    return bool(result.done_twice or result.facts.lost_broker or conditions.caveats or conditions.command)
 
 
 def _winners(verdict: Verdict) -> Stars:
@@ -163,9 +191,10 @@ def draw_columns(
     """Fill a framed chart with a row for each strategy and these columns, and return it."""
     chart.key(_key(columns, stars))
     tall = len(results) <= MAX_TALL_ROWS[chart.compact]
-    has_long_names = any(width_of(one_line(result.name)) > NAME_WIDTH for result in results)
-    wraps = tall or (has_long_names and not chart.compact and len(results) <= MAX_WRAPPED_ROWS)
-    labels = _marked_names(results, wraps, stars.results, baseline)
+    wraps = tall or (has_long_names(results) and not chart.compact and len(results) <= MAX_WRAPPED_ROWS)
+    is_crowded = chart.compact or len(columns) > MAX_COLUMNS
+    plain_names = row_names(results, TWO_LINES if wraps else MIN_ROW_HEIGHT, compact=is_crowded)
+    labels = _marked_names(results, plain_names, wraps, stars.results, baseline)
     name_width = max(width_of(line) for label in labels for line in label.splitlines() or [""])
     room = chart.width - name_width - PANEL_MARGIN * (len(columns) + 1)
     widths, heading_lines = _column_widths(columns, room)
@@ -243,11 +272,15 @@ def _key(columns: Sequence[Column], stars: Stars) -> list[Style | Artist]:
 
 
 def _marked_names(
-    results: Comparison, wraps: bool, starred: Sequence[Result], baseline: Result | None
+    results: Comparison,
+    plain_names: Sequence[str],
+    wraps: bool,
+    starred: Sequence[Result],
+    baseline: Result | None,
 ) -> list[str]:
     """Return the strategies' names, with their stars and with the baseline marked."""
     labels = []
-    for name, result in zip(row_names(results, TWO_LINES if wraps else MIN_ROW_HEIGHT), results, strict=True):
+    for name, result in zip(plain_names, results, strict=True):
         if result.is_among(starred):
             name = f"{WINNER} {name}"
         if result is baseline:

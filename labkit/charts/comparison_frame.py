@@ -30,6 +30,7 @@ TEXT_LINE = 0.22  # the least room for a line of text
 TWO_LINES = 0.46
 WRAPPED_NAME_WIDTH = 1.9
 NAME_WIDTH = 2.6
+WIDE_NAME_WIDTH = 3.3  # for two lines that would otherwise be shortened
 WORKLOAD_WIDTH = 6.0
 FOOTNOTE_MARGIN = 0.4
 
@@ -127,27 +128,37 @@ def one_line_footnote(chart: Chart, text: str, summary: str, colour: str) -> Non
     chart.footnote(text if fits else summary, colour)
 
 
-def row_names(comparison: Comparison, row_height: float) -> list[str]:
+def has_long_names(comparison: Comparison) -> bool:
+    """Return True if a strategy's name doesn't fit on one line at the left edge."""
+    return any(width_of(one_line(result.name)) > NAME_WIDTH for result in comparison)
+
+
+def row_names(comparison: Comparison, row_height: float, *, compact: bool = False) -> list[str]:
     """Return the strategies' names for the left edge, on two lines if the rows are tall enough."""
     names = [one_line(result.name) for result in comparison]
     if row_height < TWO_LINES:
         return names_in(names, NAME_WIDTH)
+    if not compact and all(_is_whole(name, WIDE_NAME_WIDTH) for name in names):
+        return wrapped_names(names, WRAPPED_NAME_WIDTH, NAME_WIDTH, WIDE_NAME_WIDTH)
     return wrapped_names(names, WRAPPED_NAME_WIDTH, NAME_WIDTH)
+
+
+def _is_whole(name: str, width: float, bold: bool = False) -> bool:
+    """Return True if the name fits into two lines."""
+    lines = _name_lines(name, width, bold)
+    return len(lines) <= 2 and " ".join(lines) == name
 
 
 def wrapped_names(names: Sequence[str], *widths: float, bold: bool = False) -> list[str]:
     """Wrap the names into two lines of the first width that holds them all, or else shorten them to the last."""
     for width in widths:
-        wrapped = [_name_lines(name, width, bold) for name in names]
-        if all(
-            len(lines) <= 2 and " ".join(lines) == name for lines, name in zip(wrapped, names, strict=True)
-        ):
-            return ["\n".join(lines) for lines in wrapped]
+        if all(_is_whole(name, width, bold) for name in names):
+            return ["\n".join(_name_lines(name, width, bold)) for name in names]
     width = widths[-1]
     shortened = []
     for name, distinct in zip(names, names_in(names, 0.88 * width), strict=True):
         lines = _name_lines(name, width, bold)
-        shortened.append("\n".join(lines) if len(lines) <= 2 and " ".join(lines) == name else distinct)
+        shortened.append("\n".join(lines) if _is_whole(name, width, bold) else distinct)
     return shortened
 
 

@@ -24,6 +24,7 @@ from labkit.charts.comparison_frame import (
     TEXT_LINE,
     TWO_LINES,
     framed,
+    has_long_names,
     inputs_of,
     missing_label,
     nothing_to_compare,
@@ -52,11 +53,13 @@ NEVER_FINISHED = Style("never finished", FAINT, "//", SHADE)
 MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
 MAX_TALL_SLOTS = 4  # a larger pool shares the height of this many
 MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
+MAX_WRAPPED_BANDS = 8  # for whose long names a full-size chart grows taller
 MAX_ROOMY_ROWS = 8  # so few have room for their names
 MAX_NAMED_ROWS = 32  # up to which a chart grows to name the workers, if their speeds differ
 ROW_GAP_SHARE = 0.12
 LATE_SHARE = 0.8  # of a run; the mark of a later crash can reach beyond the end of a short band
 STRIPE_WIDTH = 3.0  # points
+STRIPE_LABEL = "_strategy"
 
 # All in inches
 STRIPE_OFFSET = 0.05
@@ -71,6 +74,7 @@ COMPACT_BAND_GAP = 0.06
 WORKER_NAME_WIDTH = 1.0
 CROSS_ROOM = 0.32
 KEY_LABEL_WIDTH = 1.6
+KEY_LABELS_WIDTH = 5.4  # which fewer labels share
 MAX_FAULT_LABEL = 5.0
 
 
@@ -81,6 +85,7 @@ class _Band(NamedTuple):
     result: Result
     history: RunHistory
     bars: StyledSpans
+    counts_order: bool
 
     @property
     def extent(self) -> Edges:
@@ -125,10 +130,11 @@ class _Band(NamedTuple):
 
     @property
     def end_label(self) -> str:
-        """Its total time, or else how many tasks are missing."""
-        if self.result.complete:
-            return self.result.facts.time_text(self.result.makespan)
-        return missing_label(self.result)
+        """Its total time and, if that's the goal, how many tasks were out of order. Or else how many are missing."""
+        if not self.result.complete:
+            return missing_label(self.result)
+        time = self.result.facts.time_text(self.result.makespan)
+        return f"{time}, {self.result.out_of_order:,} out of order" if self.counts_order else time
 
 
 def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
@@ -147,11 +153,13 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
     bands = []
     for number, (result, history) in enumerate(zip(comparison, histories, strict=True)):
         bars = styled_spans(history, _task_styles(comparison, result, palette))
-        bands.append(_Band(number, result, history, bars))
+        bands.append(_Band(number, result, history, bars, comparison.focus == "order"))
     end = max(0.001, *(history.end for history in histories))
     dense = is_dense(histories, end)
     gap = COMPACT_BAND_GAP if target.compact else BAND_GAP
     height, min_height = _band_heights(bands, gap, target)
+    if has_long_names(comparison) and not target.compact and len(bands) <= MAX_WRAPPED_BANDS:
+        min_height = max(min_height, TWO_LINES)
 
     chart = _surface(comparison, histories, target)
     if not target.compact:
@@ -160,6 +168,8 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
     panels = _add_panels(chart, comparison, min_height, target)
     chart.arrange(height * len(bands), min_height * len(bands))
     _draw(panels, bands, end, gap, dense)
+    if len(panels) == 1:
+        _mark_strategies(panels[0], comparison)
     for panel in panels:
         left, right = panel.get_xlim()
         time_scale(comparison).set_ticks(panel, end, width=panel.inches[0] * end / (right - left))
@@ -188,8 +198,8 @@ def _add_panels(chart: Surface, comparison: Comparison, band_height: float, targ
     for number, panel in enumerate(panels):
         if len(panels) == 1:
             panel.set_ylim(len(comparison) - 0.5, -0.5)
-            panel.name_rows(range(len(comparison)), row_names(comparison, band_height), linespacing=1.0)
-            _mark_strategies(panel, comparison)
+            names = row_names(comparison, band_height, compact=target.compact or bool(target.axes))
+            panel.name_rows(range(len(comparison)), names, linespacing=1.0)
         else:
             panel.set(ylim=(number + 0.5, number - 0.5), yticks=[])
             panel.head(one_line(comparison[number].name))
@@ -207,7 +217,7 @@ def _mark_strategies(panel: Panel, comparison: Comparison) -> None:
     stripes = [[(0, number - 0.4), (0, number + 0.4)] for number in range(len(comparison))]
     shift = ScaledTranslation(-STRIPE_OFFSET * panel.look.zoom, 0, panel.figure.dpi_scale_trans)
     colors = run_colors([result.run for result in comparison])
-    lines = LineCollection(stripes, colors=colors, linewidth=STRIPE_WIDTH, clip_on=False)
+    lines = LineCollection(stripes, colors=colors, linewidth=STRIPE_WIDTH, clip_on=False, label=STRIPE_LABEL)
     lines.set(transform=panel.get_yaxis_transform() + shift, in_layout=False)
     panel.add_collection(lines, autolim=False)
 
@@ -252,7 +262,8 @@ def _palette(comparison: Comparison) -> dict[str, Style]:
         others, busiest = comparison.verdict.groups
         styles = dict.fromkeys(busiest.labels, Style("busiest customer", SERIES[0]))
         return styles | dict.fromkeys(others.labels, Style("other customers", SERIES[1]))
-    titles = names_in(titles[: len(SERIES)], KEY_LABEL_WIDTH)
+    titles = titles[: len(SERIES)]
+    titles = names_in(titles, max(KEY_LABEL_WIDTH, KEY_LABELS_WIDTH / max(len(titles), 1)))
     styles = {
         label: Style(title, colour) for label, title, colour in zip(named, titles, SERIES, strict=False)
     }

@@ -33,13 +33,17 @@ MARKERS_PER_LINE = 4
 
 
 class LineLabel(NamedTuple):
-    """A line's ``name`` and ``style``, the ``height`` at which it ends, a ``value`` to list, and any ``warning``."""
+    """A line's ``name`` and ``style``, the ``height`` at which it ends, a ``value`` to list, and any ``warning``.
+
+    A label that ``is_linked`` gets a connector to that height. Otherwise, the height only places it.
+    """
 
     name: str
     style: LineStyle
     height: float
     value: str = ""
     warning: str = ""
+    is_linked: bool = True
 
 
 class LabelColumn:
@@ -117,7 +121,7 @@ class LabelColumn:
                 [1, sample_start - 0.03 / width], [ends[line], top], color=MIDDLE, linewidth=0.8
             )
             sample = _line_sample(sample_start, top, SAMPLE_WIDTH / width, self._labels[line].style)
-            for artist in (connector, sample):
+            for artist in (connector, sample) if self._labels[line].is_linked else (sample,):
                 artist.set_transform(panel.transAxes)
                 figure.add_artist(artist)
 

@@ -105,8 +105,7 @@ class Content:
         """Return each run's highest load, if there are several runs."""
         if len(self.runs) == 1:
             return {}
-        labels = ["auto-ack" if run.automatic else loads_peaks.label(peak_load(run)) for run in self.runs]
-        return {"peak load": labels}
+        return {"peak load": [_peak_label(run) for run in self.runs]}
 
     def costs(self) -> dict[str, list[str]]:
         """Return each run's cost and wait, if the teams differ."""
@@ -138,6 +137,12 @@ class Content:
         if self.costs():
             return [source, "workers and waits: the lab's record"]
         return [source, "workers: the lab's record"] if self.teams else [source]
+
+
+def _peak_label(run: RunLoads) -> str:
+    if run.really_held:
+        return f"held {max(map(run.held_peak, run.really_held)):,}"
+    return "auto-ack" if run.automatic else loads_peaks.label(peak_load(run))
 
 
 def _stop(run: RunLoads, end: float | None) -> float:

@@ -101,7 +101,18 @@ def _backlog_places(runs: Sequence[_Named], count: int) -> str:
     at_workers = f"with {_some(piled)}"
     if len(queued) == 1 and len(piled) == count - 1 > 2:
         at_workers = f"in the other {len(piled)} runs"
+    if all(_is_in_own_queues(run) for _, run in piled):
+        return (
+            f"Tasks waited in the shared queue with {in_queue}, but in the workers' own queues {at_workers}"
+        )
     return f"Tasks waited in the queue with {in_queue}, but piled up at the workers {at_workers}"
+
+
+def _is_in_own_queues(run: RunLoads) -> bool:
+    series = run.series
+    return sum(curve.area for curve in series.own.values()) > sum(
+        curve.area for curve in series.workers.values()
+    )
 
 
 def _backlog_place(run: RunLoads) -> str:

@@ -36,7 +36,7 @@ LEGEND: dict[str, Any] = {
 LEGEND_LINE = 1.12  # lines of text
 RULE_WIDTH = 2.5  # points
 RULE_LABEL = "_strategy"
-HEADING_PAD = 0.09
+HEADING_PAD = 0.07
 COLUMN_GAP = 0.14
 LINE_GAP = 0.06
 
@@ -201,7 +201,7 @@ def _legend_width(styles: Sequence[Style], look: Look) -> float:
 
 def _wrapped(headings: Sequence[str], width: float) -> tuple[list[str], str, bool]:
     """Return the headings with line breaks, their font weight, and whether all are whole, which is preferred."""
-    for weight, max_lines in (("bold", 2), ("normal", 3)):
+    for weight, max_lines in (("bold", 2), ("normal", 4)):
         wrapped = [fit(heading, width, bold=weight == "bold") for heading in headings]
         whole = {" ".join(lines): "\n".join(lines) for lines in wrapped if len(lines) <= max_lines}
         if whole.keys() >= set(headings):
@@ -230,8 +230,6 @@ class _Grid:
                 break
         self.heading_pad = HEADING_PAD * look.zoom
         self._above = look.line * max(len(heading.splitlines()) for heading in self.headings)
-        if any(headings):
-            self._above += self.heading_pad / 2
         self._below = look.line * (1 + len(form.numbers)) + LINE_GAP * (2 if form.numbers or tiers > 1 else 1)
 
     def fit_height(self, frame: float, max_height: float, figsize: Size | None) -> None:

@@ -129,8 +129,8 @@ def unseen_load(loads: RunLoads) -> str:
         return ""
     tasks = plural(max(peaks.values()), "task")
     if len(peaks) > 1 and len(set(peaks.values())) == 1:
-        return f"RabbitMQ reported 0 while {_names(loads.run, list(peaks))} each held up to {tasks}"
-    return f"RabbitMQ reported 0 while {called(max(peaks, key=lambda name: peaks[name]))} held up to {tasks}"
+        return f"RabbitMQ reported 0 unacked while {_names(loads.run, list(peaks))} each held up to {tasks}"
+    return f"RabbitMQ reported 0 unacked while {called(max(peaks, key=lambda name: peaks[name]))} held up to {tasks}"
 
 
 def acks_early(run: ChartInput) -> bool:

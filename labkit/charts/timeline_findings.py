@@ -6,18 +6,18 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from labkit.base.words import called, plural
+from labkit.base.words import plural
 from labkit.charts import timeline_text
 from labkit.charts.chart_input import value_range
+from labkit.charts.waits_text import strategies_text
 from labkit.results.circumstances import label_warning
 from labkit.results.comparison import Comparison, Result
 from labkit.results.fault_records import OUTAGE, FaultRecord
 from labkit.results.focus import Group
 from labkit.results.measures import TOTAL_TIME
-from labkit.results.phrases import SIMULATED, capitalized, one_line, time_range
+from labkit.results.phrases import SIMULATED, capitalized, quoted, time_range
 from labkit.results.run_history import RunHistory
 
-MAX_NAME_LENGTH = 32  # characters
 SIMILAR_TIMES = 1.1  # the factor up to which two times count as about the same
 MIN_TIME_ALONE = 0.2  # the share of a run for which one worker must work alone to be named
 MIN_IDLE_DIFFERENCE = 0.1  # between two shares of the time
@@ -29,7 +29,7 @@ class _Run(NamedTuple):
 
     @property
     def name(self) -> str:
-        return f"“{called(one_line(self.result.name), MAX_NAME_LENGTH)}”"
+        return quoted(self.result.name)
 
     @property
     def seconds(self) -> float:
@@ -79,16 +79,16 @@ def _finding(comparison: Comparison, runs: Sequence[_Run]) -> str:
     if comparison.focus == "order":
         return _out_of_order(runs)
     groups = comparison.verdict.groups
-    if groups and not _straggler(slow) and (finding := _group_done(groups[0], runs)):
+    # If tasks arrive over time, a group's last task says when its arrivals ended, not how well it was served.
+    is_batch = not any(run.result.arrives for run in runs)
+    if groups and is_batch and not _straggler(slow) and (finding := _group_done(groups[0], runs)):
         return finding
     are_similar = _are_similar(fast.seconds, slow.seconds)
     if fault is None:
-        return _similar_times(runs) if are_similar else _different_times(fast, slow)
+        return _similar_times(runs) if are_similar else _different_times(runs, fast, slow)
     if are_similar:
         return f"{capitalized(_everyone(runs))} took about the same time; {fault.event} in each run"
-    return (
-        f"{fast.name} finished in {fast.time}, while {slow.name} took {slow.time}; {fault.event} in each run"
-    )
+    return f"{_finished(runs, fast, slow)}, while {slow.name} took {slow.time}; {fault.event} in each run"
 
 
 def _are_similar(low: float, high: float) -> bool:
@@ -173,8 +173,21 @@ def _similar_times(runs: Sequence[_Run]) -> str:
     )
 
 
-def _different_times(fast: _Run, slow: _Run) -> str:
-    finished = f"{fast.name} finished in {fast.time}"
+def _tied(runs: Sequence[_Run], fast: _Run, slow: _Run) -> list[_Run]:
+    """Return the fastest run and any that it didn't really beat."""
+    return [run for run in runs if run is not slow and not TOTAL_TIME.beats(fast.result, run.result)]
+
+
+def _finished(runs: Sequence[_Run], fast: _Run, slow: _Run) -> str:
+    tied = _tied(runs, fast, slow)
+    if len(tied) == 1:
+        return f"{fast.name} finished in {fast.time}"
+    names = strategies_text([run.result for run in tied], len(runs))
+    return f"{names} finished within {max(tied, key=lambda run: run.seconds).time}"
+
+
+def _different_times(runs: Sequence[_Run], fast: _Run, slow: _Run) -> str:
+    finished = _finished(runs, fast, slow)
     if straggler := _straggler(slow):
         return f"{slow.name} took {slow.time}, {straggler}; {finished}"
     fast_idle = idle_share(fast.history)
@@ -184,7 +197,7 @@ def _different_times(fast: _Run, slow: _Run) -> str:
             return (
                 f"{slow.name} took {slow.time}, with its workers idle {slow_idle:.0%} of the time; {finished}"
             )
-        if fast_idle - slow_idle >= MIN_IDLE_DIFFERENCE:
+        if fast_idle - slow_idle >= MIN_IDLE_DIFFERENCE and len(_tied(runs, fast, slow)) == 1:
             return f"{finished}, but its workers were idle {fast_idle:.0%} of the time; {slow.name} took {slow.time}"
     return f"{finished}, while {slow.name} took {slow.time}"
 

@@ -35,7 +35,7 @@ DIVIDER: dict[str, Any] = {"color": INK, "alpha": 0.65, "linewidth": 0.5, "solid
 DIVIDER_SPACING = 0.03  # inches; closer lines would hide the bars' color
 MAX_DIVIDED_GAP = 0.007  # inches; a wider gap between two bars is visible without a line
 DIVIDED_NOTE = "Thin lines separate tasks."
-POOLED_NOTE = "Thin lines separate tasks, and lower bars are partly idle."
+POOLED_NOTE = "Thin lines separate tasks, and a half-height bar is half idle."
 
 
 def is_dense(histories: Sequence[RunHistory], end: float) -> bool:

@@ -135,14 +135,16 @@ def _draw(comparison: Comparison, target: Target) -> Surface:
         ]
         chart = framed(comparison, title, " ".join(sentences), FROM_WORKERS, target)
     chart.caveat(unknown, ALARM)
-    chart.footnote(STARTED_ONLY if any(line.never_started for line in all_lines) else "")
+    chart.footnote(STARTED_ONLY if any(line.never_started and line.has_p95 for line in all_lines) else "")
     is_side_by_side = target.compact and len(groups) > 1
     panels = chart.panels(*((1, 2) if is_side_by_side else (len(groups),)))
     all_styles = run_styles(comparison.runs)
     max_ticks = 4 if target.compact or target.format.figsize else 6
     labels = []
     for panel, lines, group in zip(panels, by_group, groups, strict=True):
-        remark = _scale_waits(panel, all_lines, scale.factor, max_ticks, bool(target.axes))
+        # Panels side by side share their axis. Otherwise, the other group's waits would flatten those that decide.
+        scaled = all_lines if is_side_by_side else lines
+        remark = _scale_waits(panel, scaled, scale.factor, max_ticks, bool(target.axes))
         heading = waits_text.heading_of(group, target.compact or bool(target.axes))
         if is_side_by_side and panel is panels[0]:
             panel.head(heading, SPLIT_HEADING_WIDTH, weight="normal")
@@ -335,10 +337,11 @@ def _draw_lines(
             marked = marker_places(number, len(lines))
             heights = np.nan_to_num(_waits_at(line, marked, factor), nan=end)
             panel.plot(_percent_at(marked), heights, **dots)
-        if line.summary.count:
+        if line.has_p95:
             dots.update(marker="o", markersize=11, markeredgecolor=PAPER, markeredgewidth=1.2, zorder=6)
             panel.plot(0.95 * started, factor * line.summary.p95, **dots)
-        labels.append(
-            LineLabel(name, style, end, line.p95_text + "*" * bool(line.never_started), line.warning)
-        )
+        value = line.p95_text
+        if line.never_started:
+            value = f"{value}*" if line.has_p95 else "never"
+        labels.append(LineLabel(name, style, end, value, line.warning))
     return labels

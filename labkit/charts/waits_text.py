@@ -46,6 +46,11 @@ class WaitLine:
         return self.total - len(self.seconds)
 
     @property
+    def has_p95(self) -> bool:
+        """True if at least 95% of the tasks started."""
+        return self.summary.count > 0 and self.never_started <= 0.05 * self.total
+
+    @property
     def p95_text(self) -> str:
         """The 95th percentile in the workload's own units, or a dash if no task started."""
         return self.result.facts.time_text(self.summary.p95) if self.summary.count else "–"

@@ -43,6 +43,11 @@ class WorkerTotals(NamedTuple):
         return self.difference / fmean(self.known.values())
 
     @property
+    def ratio(self) -> float:
+        """The largest count divided by the smallest, in which a zero counts as half a task."""
+        return max(self.known.values()) / (min(self.known.values()) or 0.5)
+
+    @property
     def is_even(self) -> bool:
         """True if several workers shared the tasks, and their counts hardly differ."""
         return len(self.known) > 1 and (self.spread <= EVEN_SPREAD or self.difference <= 1)
@@ -74,13 +79,19 @@ def totals_title(totals: Sequence[WorkerTotals], verb: str) -> str:
     if all(sum(team.known.values()) == 1 for team in active):
         return f"The workers {verb} only 1 task" + (" with each strategy" if len(active) > 1 else "")
     uneven = [team for team in active if len(team.known) > 1 and not team.is_even]
+    # A scaler's workers come and go, so their counts say little about how the tasks were dispatched.
+    scaled = [team for team in uneven if team.run.facts.scaling is not None]
+    uneven = [team for team in uneven if team.run.facts.scaling is None]
+    if scaled and not uneven:
+        where = f"With {quoted(scaled[0].run.name)}" if len(scaled) == 1 else "With a scaler"
+        return f"{where}, workers came and went, so they {verb} different numbers of tasks"
     if not uneven:
         is_general = len(totals) > 1 and all(team.is_even for team in active) and len(active) == len(totals)
         return "The tasks were spread about evenly" + (" with every strategy" if is_general else "")
     # A difference that follows the workers' speeds says more than a larger one that is mere luck.
     speeds = shared_speeds(totals)
     by_speed = [team for team in uneven if _speed_effect(team, speeds, verb)]
-    extreme = max(by_speed or uneven, key=lambda team: team.spread)
+    extreme = max(by_speed or uneven, key=lambda team: team.ratio)
     finding = f"with {quoted(extreme.run.name)}, {_imbalance(extreme, speeds, verb)}"
     if even := [team for team in active if team.is_even]:
         fairest = min(even, key=lambda team: team.spread)

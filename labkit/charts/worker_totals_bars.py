@@ -39,7 +39,7 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
     workers = worker_names([team.run for team in totals], [team.counts for team in totals])
     workers.sort(key=lambda name: -speeds.get(name, 0.0))
     top = max([1, *(count for team in totals for count in team.known.values())])
-    names = row_names(comparison, TWO_LINES)
+    names = row_names(comparison, TWO_LINES, compact=chart.compact)
     room = chart.width - SIDE_MARGINS - _widest(names)
     missing = ["" if result.complete else missing_label(result) for result in comparison]
     has_numbers = BAR_SHARE * (room - _widest(missing)) / len(workers) >= width_of(f"{top:,}") + LABEL_GAP / 2

@@ -81,10 +81,11 @@ def test_the_title_contrasts_what_differs(delay, workers, expected, numbers):
 
 
 def test_bursts_are_compared_by_their_average_backlog():
-    jobs = workload(*[1.0] * 40, {"cost": 1.0, "delay": 60}, *[1.0] * 39)
+    jobs = workload(*[1.0] * 40, {"cost": 1.0, "delay": 160}, *[1.0] * 39)
     chart = charts.backlog(Comparison((simulated("few", jobs, 1), simulated("many", jobs, 4))))
     assert named(chart) == ["few", "many"]
-    assert re.findall(r"\d+", chart.title) == ["16", "4"]  # 1,640 and 440 task-seconds in 100 s
+    assert re.findall(r"\d+", chart.title) == ["8", "3"]  # 1,640 task-seconds in 200 s, and 440 in 170 s
+    assert not [line for line in chart.axes[0].lines if line.get_marker() == "o"], "a dot would mark a peak"
 
 
 def test_a_long_run_is_averaged_without_changing_its_area():

@@ -12,6 +12,7 @@ from support.load_picture import axes_share
 from support.simulated_runs import simulated, took, workload
 
 from labkit import charts
+from labkit.charts import comparison_timeline
 from labkit.charts.colours import SERIES, VERMILLION
 from labkit.compare.saving import file_names, save
 from labkit.errors import UsageError
@@ -175,7 +176,7 @@ def test_an_invalid_ideal_time_is_refused(ideal):
 def bars_by_colour(chart):
     counts = {}
     for bars in chart.axes[0].collections:
-        if bars.get_label() == "running" or bars.get_hatch():
+        if bars.get_label() in ("running", comparison_timeline.STRIPE_LABEL) or bars.get_hatch():
             continue
         colour = to_hex(bars.get_facecolor()[0])
         counts[colour] = counts.get(colour, 0) + len(bars.get_paths())

@@ -13,6 +13,7 @@ from support.generated_comparisons import SIZES, generated
 from labkit import charts, tasks
 from labkit.charts import colours
 from labkit.charts.comparison_frame import as_comparison
+from labkit.charts.strategy_lines import run_colors
 from labkit.charts.timeline_findings import idle_share
 from labkit.charts.timeline_ink import DIVIDER
 from labkit.compare import simulate
@@ -148,3 +149,33 @@ def test_a_crash_at_the_end_of_a_band_stays_clear_of_its_label():
     crosses = [line.get_window_extent() for line in chart.axes[0].lines if line.get_marker() == "X"]
     assert len(crosses) == 2
     assert not any(cross.overlaps(text.get_window_extent()) for cross in crosses for text in written(chart))
+
+
+def test_a_title_does_not_take_the_end_of_arrivals_for_good_service():
+    def urgent_first(task):
+        return task.task_class == "short"
+
+    long_tasks = [{"cost": 2.0, "task_class": "long"}] * 6
+    jobs = simulated_runs.workload(*long_tasks, *[{"cost": 0.05, "task_class": "short", "delay": 0.2}] * 40)
+    results = (
+        simulated_runs.simulated("in order", jobs, 2),
+        simulated_runs.simulated("urgent first", jobs, 2, prefer=urgent_first),
+        simulated_runs.simulated("slow", jobs, 2, speeds=[0.5, 0.5]),
+    )
+    title = charts.timeline(as_comparison(results)).title
+    assert "short tasks" not in title
+    assert set(re.findall("“(.*?)”", title)) == {"in order", "urgent first", "slow"}, "a tie names both"
+
+
+def test_each_band_counts_its_tasks_that_were_out_of_order():
+    comparison = simulated_runs.order()
+    counts = re.findall(
+        r"(\d+) out of order", " ".join(text.get_text() for text in charts.timeline(comparison).axes[0].texts)
+    )
+    assert counts == [str(result.out_of_order) for result in comparison]
+
+
+def test_each_band_has_its_strategys_color():
+    comparison = generated(1, 5, 2)
+    stripes = charts.timeline(comparison).axes[0].collections[-1]
+    assert list(map(to_hex, stripes.get_color())) == run_colors(comparison.runs)

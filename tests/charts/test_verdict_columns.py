@@ -97,5 +97,6 @@ def test_a_band_of_the_timeline_is_as_long_as_its_label_says():
     late = simulated("late", workload(1.0, 1.0), 1, head_start=5.0)
     chart = charts.timeline(Comparison((late,)))
     assert "2.0 s" in words(chart)
-    for bars in chart.axes[0].collections:
+    *timeline, _ = chart.axes[0].collections  # without the strategy's stripe
+    for bars in timeline:
         assert max(path.vertices[:, 0].max() for path in bars.get_paths()) == pytest.approx(2.0)

@@ -82,3 +82,26 @@ def test_the_picture_says_once_that_a_lead_may_be_chance(is_random, options):
     lossy = replace(close.results[0], name="lossy", done=5, lost=1)
     for comparison in (close, Comparison((*close, lossy))):
         assert all_text(charts.comparison(comparison, **options)).count("may be chance") == is_random
+
+
+def test_leaders_that_a_busy_computer_leaves_unranked_are_still_set_against_a_clear_loser():
+    jobs = workload(*[1.0] * 12)
+    about = {"busy": True}
+    overruns = {"a": 0.25, "b": 0.3}
+    results = [
+        simulated(name, jobs, 3, speeds=[1] * 3, overrun=late, about=about) for name, late in overruns.items()
+    ]
+    comparison = Comparison((*results, simulated("slow", jobs, 3, speeds=[0.2] * 3, about=about)))
+    assert comparison.verdict.doubt.reason == "busy"
+    chart = charts.comparison(comparison)
+    assert TIME.findall(chart.title) == ["5.2 s", "20 s"]
+    assert "busy" in " ".join(text.get_text() for text in chart.texts), "the doubt stays in the picture"
+
+
+@pytest.mark.parametrize("tab", ["Verdict", "Timeline", "Tasks per worker"])
+def test_long_names_are_wrapped_and_not_cut(tab):
+    names = [f"autoscale 1 to 10, ready only, startup 2 s, grace {grace} s" for grace in range(6)]
+    results = [replace(result, name=name) for result, name in zip(took(2, 3, 4, 5, 6, 7), names, strict=True)]
+    chart = charts.comparison_charts(Comparison(tuple(results)))[tab]()
+    assert all(name in all_text(chart) for name in names)
+    assert text_problems(chart) == []

@@ -36,7 +36,8 @@ def test_generated_comparisons_are_readable_and_equal_their_data_frames(seed, si
     assert text_problems(chart) == []
     frame = comparison.to_dataframe("task")
     for panel, group in zip(chart.axes, comparison.verdict.groups or [None], strict=True):
-        for result, dot in zip(comparison, p95_dots(panel), strict=True):
+        dots = iter(p95_dots(panel))
+        for result in comparison:
             own = frame[frame.strategy == result.name]
             own = own[own.task.isin(group.task_ids(result))] if group else own
             waits = np.sort(own.wait.dropna())
@@ -44,7 +45,23 @@ def test_generated_comparisons_are_readable_and_equal_their_data_frames(seed, si
             ranks = np.rint(percents / 100 * len(own)).astype(int)
             assert seconds == pytest.approx(waits[ranks - 1])
             assert ranks[-1] == len(waits)
-            assert dot[1] == pytest.approx(np.percentile(waits, 95, method="inverted_cdf"))
+            if len(waits) >= 0.95 * len(own):
+                assert next(dots)[1] == pytest.approx(np.percentile(waits, 95, method="inverted_cdf"))
+        assert list(dots) == []
+
+
+def test_a_strategy_that_never_started_many_tasks_has_no_p95():
+    (panel,) = charts.waits(simulated_runs.crash()).axes
+    assert len(p95_dots(panel)) == 1
+
+
+def test_one_groups_long_waits_do_not_flatten_the_other_groups():
+    jobs = workload(*[{"cost": 1.0, "key": "big"}] * 100, *[{"cost": 0.1, "key": "small", "delay": 0.2}] * 20)
+    prefer = {"prefer": lambda task: task.key == "small", "about": {"focus": "key"}}
+    small, big = charts.waits(
+        [simulated(name, jobs, count, **prefer).run for name, count in (("a", 2), ("b", 4))]
+    ).axes
+    assert small.get_ylim()[1] < 2 < 40 < big.get_ylim()[1]
 
 
 def test_the_p95_is_in_the_time_of_the_workload():
