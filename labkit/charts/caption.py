@@ -17,7 +17,7 @@ from labkit.results.phrases import time_range
 SEPARATOR = " · "
 MAX_SPEEDS_LISTED = 6
 MAX_SPEED_GROUPS = 3
-MAX_FAULTS_NAMED = 2
+MAX_FAULTS_NAMED = 5
 
 
 def setup_of(runs: Sequence[RunFacts]) -> list[str]:

@@ -189,7 +189,11 @@ def draw_columns(
     baseline: Result | None,
 ) -> Chart:
     """Fill a framed chart with a row for each strategy and these columns, and return it."""
-    chart.key(_key(columns, stars))
+    key = _key(columns, stars)
+    has_bold = any(entry.best or entry.best_note for column in columns for entry in column.entries)
+    if has_bold and not chart.compact:
+        key.append(Line2D([], [], linestyle="", label="bold: best"))
+    chart.key(key)
     tall = len(results) <= MAX_TALL_ROWS[chart.compact]
     wraps = tall or (has_long_names(results) and not chart.compact and len(results) <= MAX_WRAPPED_ROWS)
     is_crowded = chart.compact or len(columns) > MAX_COLUMNS

@@ -58,7 +58,7 @@ class ColumnEntry(NamedTuple):
     note: str = ""  # in gray, after the label
     best: bool = False
     alarm: bool = False
-    best_note: bool = False  # the note has the value that decides, and it is among the best
+    best_note: bool = False  # the note's value is among the best
     ideal: float | None = None
     never_finished: bool = False  # its bar runs to the edge, so that it can't pass for a short time
 
@@ -251,16 +251,14 @@ def _group_columns(verdict: Verdict, room: int) -> list[Column]:
 def _percentiles(verdict: Verdict, group: Group, quantity: Literal["wait", "finish"]) -> Column:
     median = task_measure("median", quantity, group)
     p95 = task_measure("p95", quantity, group)
-    headline = _headline_measure(verdict)
-    p95_decides = headline is not None and headline.noun == p95.noun
     entries = []
     for result in verdict.results:
         entry = _without_value(median, result) or ColumnEntry(
             median.text(result),
             [(_length(result, p95.value(result)), P95), (_length(result, median.value(result)), MEDIAN)],
             f"/ {p95.text(result)}",
-            best=not p95_decides and _is_best(verdict, median, result),
-            best_note=p95_decides and _is_best(verdict, p95, result),
+            best=_is_best(verdict, median, result),
+            best_note=_is_best(verdict, p95, result),
         )
         entries.append(entry)
     heading = "Wait" if quantity == "wait" else "Time to finish"

@@ -13,7 +13,7 @@ from matplotlib.collections import LineCollection
 from matplotlib.lines import Line2D
 from matplotlib.transforms import ScaledTranslation
 
-from labkit.base.words import some
+from labkit.base.words import listed
 from labkit.charts import timeline_findings, timeline_key, timeline_text
 from labkit.charts.caller_axes import CallerAxes
 from labkit.charts.chart import DPI, LABEL_GAP, Chart, Panel, Style
@@ -73,8 +73,7 @@ BAND_GAP = 0.12
 COMPACT_BAND_GAP = 0.06
 WORKER_NAME_WIDTH = 1.0
 CROSS_ROOM = 0.32
-KEY_LABEL_WIDTH = 1.6
-KEY_LABELS_WIDTH = 5.4  # which fewer labels share
+KEY_LABEL_WIDTH = 2.4
 MAX_FAULT_LABEL = 5.0
 
 
@@ -262,8 +261,7 @@ def _palette(comparison: Comparison) -> dict[str, Style]:
         others, busiest = comparison.verdict.groups
         styles = dict.fromkeys(busiest.labels, Style("busiest customer", SERIES[0]))
         return styles | dict.fromkeys(others.labels, Style("other customers", SERIES[1]))
-    titles = titles[: len(SERIES)]
-    titles = names_in(titles, max(KEY_LABEL_WIDTH, KEY_LABELS_WIDTH / max(len(titles), 1)))
+    titles = names_in(titles[: len(SERIES)], KEY_LABEL_WIDTH)
     styles = {
         label: Style(title, colour) for label, title, colour in zip(named, titles, SERIES, strict=False)
     }
@@ -295,7 +293,7 @@ def _key(
         bars = [replace(bars[0], label=label)]
     entries: list[Style | Artist] = [*bars, *team_styles(histories), *timeline_key.cross_entries(histories)]
     if events := list(dict.fromkeys(fault.event for band in bands for fault in band.line_faults)):
-        label = some(events, 2)
+        label = listed(events)
         if len(events) > 1 and width_of(label) > MAX_FAULT_LABEL:
             label = f"{len(events)} faults"
         entries.append(Line2D([], [], label=shorten(label, MAX_FAULT_LABEL), **FAULT_LINE))

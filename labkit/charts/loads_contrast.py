@@ -102,9 +102,10 @@ def _backlog_places(runs: Sequence[_Named], count: int) -> str:
     if len(queued) == 1 and len(piled) == count - 1 > 2:
         at_workers = f"in the other {len(piled)} runs"
     if all(_is_in_own_queues(run) for _, run in piled):
-        return (
-            f"Tasks waited in the shared queue with {in_queue}, but in the workers' own queues {at_workers}"
+        shared = (
+            "shared queues" if any(len(run.series.shared) > 1 for _, run in queued) else "the shared queue"
         )
+        return f"Tasks waited in {shared} with {in_queue}, but in the workers' own queues {at_workers}"
     return f"Tasks waited in the queue with {in_queue}, but piled up at the workers {at_workers}"
 
 

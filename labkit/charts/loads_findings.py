@@ -127,10 +127,10 @@ def unseen_load(loads: RunLoads) -> str:
     peaks = {name: loads.held_peak(name) for name in loads.really_held}
     if not peaks or loads.series.worker_peak or not is_drawable(loads.series):
         return ""
-    tasks = plural(max(peaks.values()), "task")
+    holders = called(max(peaks, key=lambda name: peaks[name]))
     if len(peaks) > 1 and len(set(peaks.values())) == 1:
-        return f"RabbitMQ reported 0 unacked while {_names(loads.run, list(peaks))} each held up to {tasks}"
-    return f"RabbitMQ reported 0 unacked while {called(max(peaks, key=lambda name: peaks[name]))} held up to {tasks}"
+        holders = f"{_names(loads.run, list(peaks))} each"
+    return f"{holders} held up to {plural(max(peaks.values()), 'task')}, but RabbitMQ reported 0"
 
 
 def acks_early(run: ChartInput) -> bool:

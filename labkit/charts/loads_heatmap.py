@@ -240,10 +240,11 @@ class HeatMap:
         axes.add_collection(LineCollection(lines, colors=GREY, linewidth=0.8), autolim=False)
         if row.total.peak or (row.ready and not steps) or not self._content.runs[index].series.times:
             return
-        remark = "empty" if row.ready else "not used"
         start = steps[0].start if steps else 0.0
         room = (stop - start) * width / self._content.seconds
-        if width_of(remark, self._look.size) <= room and self._strip >= 1.5 * self._look.line:
+        options = ("empty", "0") if row.ready else ("not used", "n/a")
+        remark = next((text for text in options if width_of(text, self._look.size) <= room), "")
+        if remark and self._strip >= 1.5 * self._look.line:
             text_style = self._look.tight_text_style(color=GREY, ha="center", va="bottom", in_layout=False)
             axes.text((start + stop) / 2, bottom, remark, **text_style)
 

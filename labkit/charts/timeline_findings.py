@@ -83,7 +83,7 @@ def _finding(comparison: Comparison, runs: Sequence[_Run]) -> str:
     is_batch = not any(run.result.arrives for run in runs)
     if groups and is_batch and not _straggler(slow) and (finding := _group_done(groups[0], runs)):
         return finding
-    are_similar = _are_similar(fast.seconds, slow.seconds)
+    are_similar = not TOTAL_TIME.beats(fast.result, slow.result)
     if fault is None:
         return _similar_times(runs) if are_similar else _different_times(runs, fast, slow)
     if are_similar:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
-from statistics import median_high
+from statistics import median_low
 from typing import Any, overload
 
 import numpy as np
@@ -174,8 +174,9 @@ def _finish(
         elif is_side_by_side:
             panel.tick_params(labelleft=False)
         name_width = SPLIT_NAME_WIDTH if is_side_by_side else NAME_WIDTH
+        heading = "p95" if is_side_by_side else "p95 (dot)"
         room = 1.5 * min_height if chart.compact else height
-        columns.append(LabelColumn(panel, own, room, "p95", name_width, heading_below=is_side_by_side))
+        columns.append(LabelColumn(panel, own, room, heading, name_width, heading_below=is_side_by_side))
         _scale_percentiles(panel, width=0)
     if not chart.compact:
         panels[-1].foot(X_LABEL)
@@ -231,7 +232,7 @@ def _scale_waits(
 ) -> str:
     """Set the vertical axis, and return what its label has to say about the scale."""
     longest = factor * max(line.summary.longest for line in lines) or 1.0
-    usual = factor * median_high(line.summary.p95 for line in lines)
+    usual = factor * median_low(line.summary.p95 for line in lines)
     is_dwarfed = usual > factor * NOISE_SECONDS and longest > DWARFING * usual and not is_callers
     remark = " (s)" if is_callers else ""
     if is_dwarfed:

@@ -81,8 +81,7 @@ def totals_title(totals: Sequence[WorkerTotals], verb: str) -> str:
     uneven = [team for team in active if len(team.known) > 1 and not team.is_even]
     # A scaler's workers come and go, so their counts say little about how the tasks were dispatched.
     scaled = [team for team in uneven if team.run.facts.scaling is not None]
-    uneven = [team for team in uneven if team.run.facts.scaling is None]
-    if scaled and not uneven:
+    if scaled:
         where = f"With {quoted(scaled[0].run.name)}" if len(scaled) == 1 else "With a scaler"
         return f"{where}, workers came and went, so they {verb} different numbers of tasks"
     if not uneven:

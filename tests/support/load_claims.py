@@ -197,7 +197,7 @@ def _are_totals(record, text):
 TITLES = {
     r"Tasks piled up at (.+) while (.+) had (none|at most one)": _is_uneven,
     r"(.+) ran out of tasks about (\d+) s before (.+)": _is_early_finish,
-    r"RabbitMQ reported 0 unacked while (.+?)(?: each)? held up to (\d+) tasks?": _is_unseen,
+    r"(.+?)(?: each)? held up to (\d+) tasks?, but RabbitMQ reported 0": _is_unseen,
     r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
     r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept none": _is_automatic,
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,
