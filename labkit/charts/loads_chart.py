@@ -71,16 +71,17 @@ def loads(
 ) -> object:
     """Draw each worker's load over time, in a row of its own below the shared queue. Runs appear side by side.
 
-    A worker's load is its unacknowledged messages, plus the ready messages in any queue that delivers to it alone. All
-    numbers come from RabbitMQ's management API, which lags by up to two seconds, so a run should last at least five
+    A worker's load is its unacknowledged messages, plus the ready messages in any queue that delivers to it alone. The
+    loads come from RabbitMQ's management API, which lags by up to two seconds, so a run should last at least five
     seconds. Periods without data are hatched.
 
     A small team's loads are areas. With more workers or runs, or a queue that would flatten the areas, the chart is a
     heat map with one color scale. If a worker used automatic acknowledgement and the lab saw its work, an outline shows
     what it really held.
 
-    If a run had a scaler, the chart also shows when each worker was running, and which tasks were interrupted. Like
-    the outlines, the crashes and the end of each run, those marks come from the lab's own record.
+    If a run had a scaler, the chart also shows when each worker was running, and which tasks were interrupted. If the
+    teams differ, it gives each run's cost and p95 wait. All of that comes from the lab's own record, as do the
+    outlines, the crashes and the end of each run.
 
     If there is no data over time, the chart says why, and shows the totals instead.
 

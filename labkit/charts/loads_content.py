@@ -34,7 +34,7 @@ class Form(Protocol):
         unit: The label of the y-axis, or "".
         numbers: Numbers to write below the panels, one for each run, by their label.
         min_height: The height below which the form can't be read.
-        usual_height: The height that the form gets, even if the chart no longer fits on a screen.
+        usual_height: The height that the form gets, even if that makes the chart taller than a screen.
         ample_height: The height that it gets as far as the chart still fits.
         names_width: The room that it needs to the left of a panel.
         totals_width: The room that it needs to the right, once it has been laid out.
