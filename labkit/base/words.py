@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 # A backslash escapes the next character, but on Windows it separates the folders of a path.
 ESCAPE = "" if sys.platform == "win32" else "\\"
+MAX_NAMED = 4  # workers, tasks or queues that a sentence names one by one
 MAX_SECONDS_SHOWN = 600  # longer durations are given in minutes, hours or days
 _LONG_UNITS = {"days": 86_400, "h": 3600, "min": 60}  # seconds
 # https://owasp.org/www-community/attacks/CSV_Injection

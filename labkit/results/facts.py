@@ -72,9 +72,13 @@ class RunFacts:
             self._computed[compute, arguments] = compute(self, *arguments)
         return cast(Fact, self._computed[compute, arguments])
 
+    def workload_seconds(self, seconds: float) -> float:
+        """Convert a time of this run to the workload's own units."""
+        return seconds * self.conditions.speed_up
+
     def time_text(self, seconds: float) -> str:
         """Format a time of this run in the workload's own units."""
-        return duration(seconds * self.conditions.speed_up)
+        return duration(self.workload_seconds(seconds))
 
     # --- tasks -------------------------------------------------------------------------------
 
