@@ -7,8 +7,9 @@ module. Each mutant lives in the memory of a forked process, and no file is chan
 It isn't part of CI, and it needs ``fork``, so it doesn't run on Windows::
 
     .venv/bin/python -m pip install mutmut==3.10.0
-    LABKIT_TEST_SEEDS=6 .venv/bin/python tests/mutate.py                   # the whole package
-    LABKIT_TEST_SEEDS=6 .venv/bin/python tests/mutate.py tables failover   # only these modules
+    LABKIT_TEST_SEEDS=6 .venv/bin/python tests/mutate.py  # the whole package
+    LABKIT_TEST_SEEDS=6 .venv/bin/python tests/mutate.py tables curves/text  # only these modules
+    LABKIT_TEST_SEEDS=6 .venv/bin/python tests/mutate.py --sample 30 --seed 1  # a random sample
 
 The script prints the diff of every mutant that survives and a score for each module, and fails if the tests catch less
 than 90% overall. Tests that need a broker or a browser are left out, and the variable shortens the tests on random
@@ -21,11 +22,14 @@ import gc
 import importlib
 import multiprocessing
 import os
+import random
 import signal
 import sys
 import time
 from dataclasses import dataclass
+from functools import partial
 from importlib.machinery import SourceFileLoader
+from itertools import islice
 from pathlib import Path
 from types import CodeType, FunctionType
 
@@ -70,8 +74,8 @@ class Mutant:
         return "\n".join([f"{self.path.relative_to(ROOT)}:{self.line}", *changes])
 
 
-def mutants_of(path):
-    """Yield every mutant of a module. Type annotations have no effect, so they stay as they are."""
+def changes_of(path):
+    """Yield a function for each mutant of a module, which builds it. Type annotations have no effect, so they stay."""
     wrapper = MetadataWrapper(libcst.parse_module(path.read_text("utf-8")))
     positions = wrapper.resolve(PositionProvider)
     module = wrapper.module
@@ -85,15 +89,34 @@ def mutants_of(path):
             elif not isinstance(child, libcst.Annotation):
                 yield from walk(child, function)
 
+    def build(index, node, replacement, function):
+        body = list(module.body)
+        body[index] = body[index].deep_replace(node, replacement)
+        return Mutant(path, positions[node].start.line, module.with_changes(body=body).code, function)
+
     for index, statement in enumerate(module.body):
         for node, function in walk(statement, None):
             for node_type, _, operator in mutation_operators:
                 for replacement in operator(node) if isinstance(node, node_type) else ():
-                    body = list(module.body)
-                    body[index] = statement.deep_replace(node, replacement)
-                    source = module.with_changes(body=body).code
-                    if is_valid(source):
-                        yield Mutant(path, positions[node].start.line, source, function)
+                    yield partial(build, index, node, replacement, function)
+
+
+def mutants_of(paths, sample, seed):
+    """Return the mutants of these modules by path: all of them, or a random sample of this size."""
+    changes = [change for path in paths for change in changes_of(path)]
+    if sample:
+        random.Random(seed).shuffle(changes)
+    mutants = (change() for change in changes)
+    valid = (mutant for mutant in mutants if is_valid(mutant.source))
+    by_path = {}
+    for mutant in islice(valid, sample):
+        by_path.setdefault(mutant.path, []).append(mutant)
+    return dict(sorted(by_path.items()))
+
+
+def name_of(path):
+    """Return the name of a module on the command line: "tables" or "curves/text"."""
+    return path.relative_to(PACKAGE).with_suffix("").as_posix()
 
 
 def is_valid(source):
@@ -175,8 +198,9 @@ class FastTests:
 class MutationRun:
     """A pytest plugin that runs the collected tests once for each mutant."""
 
-    def __init__(self, paths):
-        self.paths = paths
+    def __init__(self, mutants):
+        self.mutants = mutants
+        self.paths = list(mutants)
         self.caught = 0
         self.total = 0
         self.called_on_import = record_calls()
@@ -203,7 +227,8 @@ class MutationRun:
         for name in modules:
             importlib.import_module(name)
         for path in self.paths:
-            importlib.import_module(f"labkit.results.{path.stem}".removesuffix(".__init__"))
+            name = name_of(path).replace("/", ".")
+            importlib.import_module(f"labkit.results.{name}".removesuffix(".__init__"))
         gc.unfreeze()
         for candidate in gc.get_objects():
             if type(candidate) is FunctionType:
@@ -268,7 +293,7 @@ class MutationRun:
         limit = SPARE_SECONDS + TIME_FACTOR * sum(self.seconds.values())
         caught = 0
         total = 0
-        for mutant in mutants_of(path):
+        for mutant in self.mutants[path]:
             if mutant.function is None or mutant.function in self.called_on_import:
                 failure = in_fork(self.run_after_import, mutant, files or [TESTS], cpu_seconds=limit)
             else:
@@ -284,22 +309,25 @@ class MutationRun:
                 print(mutant.diff(), flush=True)
         self.caught += caught
         self.total += total
-        return score(path.stem, caught, total)
+        return score(name_of(path), caught, total)
 
 
 def score(name, caught, total):
-    return f"{name:<20} {caught:>5}/{total:<5} {caught / total if total else 1:.1%}"
+    return f"{name:<32} {caught:>5}/{total:<5} {caught / total if total else 1:.1%}"
 
 
 def main():
-    modules = {path.stem: path for path in sorted(PACKAGE.glob("*.py"))}
+    modules = {name_of(path): path for path in sorted(PACKAGE.rglob("*.py"))}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("modules", nargs="*", help="modules of labkit/results, such as tables (default: all)")
-    names = parser.parse_args().modules or list(modules)
+    parser.add_argument("--sample", type=int, help="try only this many mutants, chosen at random")
+    parser.add_argument("--seed", type=int, default=0, help="the seed of the sample (default: 0)")
+    options = parser.parse_args()
+    names = options.modules or list(modules)
     if unknown := [name for name in names if name not in modules]:
         parser.error(f"There is no module {unknown[0]!r}. Use one of these: {', '.join(modules)}.")
     sys.path.insert(0, str(ROOT))
-    run = MutationRun([modules[name] for name in names])
+    run = MutationRun(mutants_of([modules[name] for name in names], options.sample, options.seed))
     if status := pytest.main([*PYTEST_OPTIONS, "-s", str(TESTS)], [FastTests(), run]):
         return status
     print(score("total", run.caught, run.total))
