@@ -14,6 +14,7 @@ from labkit.results.explanation.disturbances import disturbances, missed_crashes
 from labkit.results.explanation.ending import ending
 from labkit.results.explanation.wording import as_plain_text, sentence_case
 from labkit.results.facts import RunFacts
+from labkit.results.finding import Finding
 
 MAX_SENTENCES = 4  # not counting the surprises, which are never left out
 # In the order in which they are told. If there are too many, those at the end are left out.
@@ -35,16 +36,39 @@ _TROUBLES = (
 
 def explain(facts: RunFacts) -> list[str]:
     """Return the sentences of the explanation of a run; see ``Run.explain``."""
-    causes = [sentence for cause in _TROUBLES for sentence in cause(facts)]
-    remarks = [*missed_crashes(facts), *leftover_causes.lucky_acks(facts)]
+    room = MAX_SENTENCES - len(facts.once(_causes)) - len(facts.once(_caveats))
+    sentences = [*_opening(facts, room), *map(_worded, findings(facts))]
+    return [f"{sentence_case(sentence)}." for sentence in sentences]
+
+
+def findings(facts: RunFacts) -> list[Finding | str]:
+    """Return what an explanation says after its opening, in order."""
+    causes = facts.once(_causes)
+    if not any(dispatch_causes.LOWER_SPEED in _worded(cause) for cause in causes):
+        causes = [*causes, *surprises.slow_worker(facts)]
+    return [*surprises.mistakes(facts), *causes, *surprises.oddities(facts), *facts.once(_caveats)]
+
+
+def _worded(finding: Finding | str) -> str:
+    return finding if isinstance(finding, str) else finding.text()
+
+
+def _causes(facts: RunFacts) -> list[Finding | str]:
+    """Return the causes that matter most, as many as there is room for."""
+    causes: list[Finding | str] = [finding for cause in _TROUBLES for finding in cause(facts)]
+    remarks: list[Finding | str] = [*missed_crashes(facts), *leftover_causes.lucky_acks(facts)]
     if causes:
         causes += remarks
     else:
-        causes = remarks or list(redelivery_causes.harmless_departures(facts))
+        causes = remarks or [*redelivery_causes.harmless_departures(facts)]
         causes += [*dispatch_causes.dispatch(facts), *dispatch_causes.idleness(facts)]
     causes = [*scaler_causes.scaler(facts), *causes]
-    # These limit what the other sentences mean, so they are never left out.
-    caveats = list(leftover_causes.unseen_work(facts))
+    return causes[: max(0, MAX_SENTENCES - 1 - len(facts.once(_caveats)))]
+
+
+def _caveats(facts: RunFacts) -> list[Finding | str]:
+    """Return the findings that limit what the others mean, and so are never left out."""
+    caveats: list[Finding | str] = [*leftover_causes.unseen_work(facts)]
     if facts.unidentified:
         caveats.append(
             "RabbitMQ reports only how many messages are left, so the lab can't tell which ones, and its tables and"
@@ -52,12 +76,7 @@ def explain(facts: RunFacts) -> list[str]:
         )
     if problems := facts.counts.problems:
         caveats.append(f"These numbers may be incomplete, because {as_plain_text(problems[0]).rstrip('.')}")
-    causes = causes[: max(0, MAX_SENTENCES - 1 - len(caveats))]
-    opening = _opening(facts, MAX_SENTENCES - len(causes) - len(caveats))
-    if not any(dispatch_causes.LOWER_SPEED in cause for cause in causes):
-        causes += surprises.slow_worker(facts)
-    sentences = [*opening, *surprises.mistakes(facts), *causes, *surprises.oddities(facts), *caveats]
-    return [f"{sentence_case(sentence)}." for sentence in sentences]
+    return caveats
 
 
 def _opening(facts: RunFacts, room: int) -> list[str]:

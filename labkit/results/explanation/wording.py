@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from labkit.base.words import MAX_NAMED as MAX_NAMED
 from labkit.base.words import called, listed, natural, plural
 from labkit.results.phrases import MAX_NAME_LENGTH, one_line
 
-MAX_NAMED = 4
 _ORDINALS = ("first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth", "tenth")
 
 
