@@ -195,6 +195,8 @@ class Lane:
             run.about["random_workload"] = True
         if self._router is not None:
             run.about["chooses_queues"] = True
+        if plan.faults:
+            run.about["scheduled_faults"] = [fault.what for fault in plan.faults]
         if plan.focus:
             run.about["focus"] = plan.focus
         self.result = Result.from_run(run)

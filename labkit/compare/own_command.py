@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import pairwise
 from typing import Any
 
 from labkit.base.words import listed, plural, prefetch_limit, split_words
@@ -15,15 +14,13 @@ from labkit.errors import UsageError
 from labkit.ledger import Span
 from labkit.ledger.worker_setup import WorkerSetup
 from labkit.results.phrases import quoted
+from labkit.results.unseen_work import all_ack_early
 from labkit.tasks import JSON, Task
 
 QUEUE = "{queue}"
 PREFETCH = "{prefetch}"
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 FILLED_IN = ("queue", "prefetch", "name")  # ``Lab.program`` fills in the worker's name
-EARLY_ACK_SHARE = 0.1  # of the time that a worker needs for as much work later on
-MIN_TASK_SECONDS = 0.05  # with shorter tasks, an early ack can't be told from noise
-INSTANT_ACK = 0.01  # seconds that a round trip through the tap can take without any work
 UNSEEN_STARTS = (
     "The lab can't see whether your command had begun a requeued task, so waits may be longer than shown."
 )
@@ -102,31 +99,10 @@ def mismatches(
 
 def early_acks(strategy: Strategy, attempts: Iterable[Span], tasks: Iterable[Task]) -> list[str]:
     """Return a sentence if the workers seem to acknowledge before the work, so that their times mean little."""
-    costs = {task.id: task.cost for task in tasks}
-    by_worker: dict[str, list[Span]] = {}
-    for attempt in sorted(attempts, key=lambda attempt: attempt.ended):
-        if attempt.how in ("acknowledged", "held") and costs.get(attempt.task_id):
-            by_worker.setdefault(attempt.worker, []).append(attempt)
-    findings = [_acks_early(own, costs) for own in by_worker.values() if len(own) > 1]
-    if not findings or not all(findings):
+    if not all_ack_early(attempts, tasks):
         return []
-    reason = (
-        "may acknowledge tasks before processing them, because its workers' first acks came almost immediately."
-        " If so, it's slower than it looks, and may have lost work"
-    )
+    reason = "may acknowledge tasks before processing them, because its first acks came almost immediately"
     return [warning(strategy, reason)]
-
-
-def _acks_early(attempts: Sequence[Span], costs: Mapping[str, float]) -> bool:
-    """Return True if all acks were instant, or if the first was and each later one waited for the previous task."""
-    first, *later = attempts
-    seconds = sum(
-        attempt.ended - max(attempt.delivered, previous.ended) for previous, attempt in pairwise(attempts)
-    )
-    if (seconds + first.ended - first.delivered) / len(attempts) < INSTANT_ACK:
-        return True
-    expected = costs[first.task_id] * seconds / sum(costs[attempt.task_id] for attempt in later)
-    return expected >= MIN_TASK_SECONDS and first.ended - first.delivered < EARLY_ACK_SHARE * expected
 
 
 def _claims_prefetch(strategy: Strategy, command: str, settings: Mapping[str, Any]) -> bool:

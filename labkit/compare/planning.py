@@ -239,7 +239,8 @@ def plan_comparison(
         workload = draw(**pattern.options, dots_per_second=dots_per_second(chosen[0], team, pace))
         is_fitted = True
     own_tasks = checked_tasks(base.tasks() if workload is None and scenario is not None else workload, pace)
-    own_tasks, notes = task_attributes.complete(own_tasks, chosen)
+    goal = base.focus if focus is None else checked_focus(focus)
+    own_tasks, notes = task_attributes.complete(own_tasks, chosen, goal)
     if isinstance(workload, RecordedWorkload) and any(caveat.suggests_batch for caveat in workload.caveats):
         notes.append(
             "The file has start times instead of arrival times, which hides the queue that a strategy manages."
@@ -314,7 +315,7 @@ def plan_comparison(
         repeat=checks.whole("repeat", repeat, 1),
         title=own_title if title is None else _title(title),
         description=base.description if is_unchanged else description,
-        focus=base.focus if focus is None else checked_focus(focus),
+        focus=goal,
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,
         reason_for_turns=reason,

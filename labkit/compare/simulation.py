@@ -10,6 +10,7 @@ from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
 from labkit.lab.fault_schedule import Fault
 from labkit.results.comparison import Comparison
+from labkit.results.notes import OVERHEAD_NOTE
 from labkit.results.overhead import overhead_text
 from labkit.tasks import Task
 
@@ -91,7 +92,7 @@ def predicted(plan: ComparisonPlan) -> Comparison:
             "notes": [
                 *plan.notes,
                 *filter(None, [plan.shortage]),
-                f"The model adds {overhead_text(plan.overhead)}.",
+                OVERHEAD_NOTE.format(overhead_text(plan.overhead)),
             ],
         }
         speeds = dict(zip(entry.names, entry.speeds, strict=True))

@@ -8,11 +8,11 @@ from dataclasses import replace
 from statistics import fmean
 
 from labkit.compare.strategy import Strategy
+from labkit.results.notes import PRIORITY_NOTE, SPLIT_NOTE
 from labkit.tasks import Task
 
 SHORT = "short"
 LONG = "long"
-SPLIT_NOTE = "Tasks that take less time than average count as short."
 URGENT = 5  # the lowest priority that a quorum queue of RabbitMQ 4.0 treats as high
 
 
@@ -25,8 +25,10 @@ def quickest_class(tasks: Sequence[Task]) -> str:
     return min(costs, key=lambda name: fmean(costs[name]))
 
 
-def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Task], list[str]]:
-    """Return the tasks with what the strategies need, and a sentence about each thing that was added.
+def complete(
+    tasks: list[Task], strategies: Sequence[Strategy], focus: str = ""
+) -> tuple[list[Task], list[str]]:
+    """Return the tasks with what the strategies and the focus need, and a sentence about each thing that was added.
 
     Raises UsageError if a strategy needs something that the tasks lack and their costs don't suggest.
 
@@ -37,6 +39,11 @@ def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Ta
     if len({task.task_class for task in tasks}) == 1 < len({task.priority for task in tasks}):
         # Waiting times are reported by class, and they are what priorities change.
         tasks = [replace(task, task_class=f"priority {task.priority}") for task in tasks]
+    if focus == "class" and len({task.task_class for task in tasks}) == 1 < len(
+        {task.cost for task in tasks}
+    ):
+        tasks = split_by_duration(tasks)
+        notes.append(SPLIT_NOTE)
     for strategy in strategies:
         if strategy.needs == "key" and not any(task.key for task in tasks):
             raise strategy.impossible(
@@ -50,7 +57,7 @@ def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Ta
         if lacks_priorities:
             urgent = quickest_class(tasks)
             tasks = [replace(task, priority=URGENT if task.task_class == urgent else 0) for task in tasks]
-            notes.append(f"The tasks had no priorities, so the {urgent} ones were given a higher priority.")
+            notes.append(PRIORITY_NOTE.format(urgent))
     return tasks, notes
 
 

@@ -9,8 +9,10 @@ from operator import attrgetter
 from statistics import fmean, variance
 
 from labkit.base.words import called
+from labkit.results.about_values import as_list, as_mapping, as_positive
 from labkit.results.facts import RunFacts
-from labkit.results.fault_records import DISCONNECTION, OUTAGE
+from labkit.results.fault_records import OUTAGE, FaultRecord
+from labkit.results.notes import has_added_classes, has_added_priorities
 from labkit.results.phrases import one_line
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import Waits, grouped
@@ -21,6 +23,7 @@ FLOOD_FACTOR = 2  # times as much as each other customer has, on average
 FLOOD_DEVIATIONS = 4  # standard deviations by which a flood is more uneven than random keys are
 MIN_TASKS_FOR_TEST = 20
 BUSY_CUSTOMER_SHARE = 1 / 3  # of the largest backlog: a customer with at least this is one of the busiest
+ASSUMED_PACE = 1.0  # seconds per dot of a command that sets its own pace, as in RabbitMQ's tutorial
 MAX_CLASS_LENGTH = 20  # characters
 class_of: Callable[[Task], str] = attrgetter("task_class")
 key_of: Callable[[Task], str] = attrgetter("key")
@@ -48,33 +51,51 @@ def requested_focus(results: Sequence[Result]) -> str:
     return next(filter(None, (result.facts.conditions.focus for result in results)), "")
 
 
+def requested_faults(results: Sequence[Result]) -> set[str]:
+    """Return the kinds of the faults that the user asked for, even if they hit no run.
+
+    In a comparison, any other crash is a strategy's own doing. In any other run, every fault is the user's.
+    """
+    kinds = set()
+    for result in results:
+        about = result.run.about
+        if "strategy" not in about:
+            kinds |= {fault.kind for fault in result.facts.faults}
+        # Older runs list only the faults that hit them.
+        injected = [as_mapping(fault).get("what") for fault in as_list(about.get("faults"))]
+        for what in [*as_list(about.get("scheduled_faults")), *injected]:
+            kinds.add(FaultRecord(str(what), "", 0.0).kind)
+    return kinds
+
+
 def focus_of(results: Sequence[Result]) -> str:
     """Return "time", "finish", "class", "key", "order" or "safety": what the runs ask for, if it applies.
 
-    Otherwise, the first match decides: "safety" if a worker crashed or the workers lost the broker, "class" if there
-    are several classes, "key" if a key repeats and the busiest customers flood the queue, "order" if one of several
-    keys repeats, and finally "time". The focus is "finish" only on request.
+    Otherwise, the first match decides: "safety" if the user asked for a crash or an outage, "class" if the user's tasks
+    have several classes, "key" if a key repeats and the busiest customers flood the queue, "order" if one of several
+    keys repeats, and finally "time". The focus is "finish" only on request. It never depends on the strategies.
     """
     if not results:
         return "time"
-    possible = _possible_focuses(fullest(results))
+    facts = fullest(results)
+    possible = _possible_focuses(facts)
     requested = requested_focus(results)
     if possible.get(requested):
         return requested
-    if any(
-        fault.kind in ("crash", OUTAGE, DISCONNECTION) for result in results for fault in result.facts.faults
-    ):
+    if requested_faults(results) & {"crash", OUTAGE}:
         return "safety"
-    guess = plausible_focuses(results)[0]
+    guesses = plausible_focuses(results)
+    if has_added_classes(facts.conditions) and "class" in guesses:
+        guesses.remove("class")
     # A key that all tasks share is usually just a constant column of an export.
-    return "time" if guess == "order" and not possible["key"] else guess
+    return "time" if guesses[0] == "order" and not possible["key"] else guesses[0]
 
 
 def plausible_focuses(results: Sequence[Result]) -> list[str]:
     """Return what someone with these tasks may care about, the most likely focus first."""
     facts = fullest(results)
     possible = _possible_focuses(facts)
-    possible["key"] = possible["key"] and possible["order"] and _is_flooded(facts)
+    possible["key"] = possible["key"] and possible["order"] and _is_flooded(results)
     return [focus for focus in ("class", "key", "order", "time") if possible[focus]]
 
 
@@ -93,14 +114,16 @@ def _possible_focuses(facts: RunFacts) -> dict[str, bool]:
 def class_groups(results: Sequence[Result]) -> list[Group]:
     """Return the class that should wait least, and all other tasks; nothing if there is only one class.
 
-    That class is the one with the highest priority, or else the one with the shortest tasks.
+    That class is the one to which the user gave the highest priority, or else the one with the shortest tasks.
     """
     classes = grouped(fullest(results).tasks, class_of) if results else {}
     if len(classes) < 2:
         return []
+    has_own_priorities = not has_added_priorities(fullest(results).conditions)
 
     def urgency(label: str) -> tuple[float, float]:
-        return fmean(task.priority for task in classes[label]), -fmean(task.cost for task in classes[label])
+        priority = fmean(task.priority for task in classes[label]) if has_own_priorities else 0.0
+        return priority, -fmean(task.cost for task in classes[label])
 
     favored = max(classes, key=urgency)
     others = [label for label in classes if label != favored]
@@ -116,7 +139,7 @@ def key_groups(results: Sequence[Result]) -> list[Group]:
     keys = frozenset(map(key_of, fullest(results).tasks if results else ()))
     if len(keys) < 2:
         return []
-    busiest = _busiest_keys(fullest(results))
+    busiest = _busiest_keys(results)
     others = keys - busiest
     return [
         Group("the other customer" if len(others) == 1 else "the other customers", key_of, others),
@@ -136,20 +159,28 @@ def class_name(label: str) -> str:
     return f"{called(one_line(label), MAX_CLASS_LENGTH) or 'unlabeled'} tasks"
 
 
-def _busiest_keys(facts: RunFacts) -> frozenset[str]:
+def _busiest_keys(results: Sequence[Result]) -> frozenset[str]:
     """Return the keys that build up a backlog, but never all keys.
 
     Neither the number of tasks nor the amount of work shows that: a steady trickle of many tasks doesn't fill the
     queue, and neither does one long task.
     """
+    facts = fullest(results)
+    pace = _planned_pace(results)
     keys = grouped(facts.tasks, key_of)
-    backlogs = {key: _own_wait(facts, tasks) for key, tasks in keys.items()}
+    backlogs = {key: _own_wait(facts, tasks, pace) for key, tasks in keys.items()}
     worst = max(keys, key=lambda key: (backlogs[key], len(keys[key])))
     busiest = frozenset(key for key in keys if backlogs[key] >= BUSY_CUSTOMER_SHARE * backlogs[worst])
     return busiest if len(busiest) < len(keys) else frozenset([worst])
 
 
-def _own_wait(facts: RunFacts, tasks: Sequence[Task]) -> float:
+def _planned_pace(results: Sequence[Result]) -> float:
+    """Return the seconds that a dot was meant to take. A measured pace would differ from one strategy to the next."""
+    planned = max(as_positive(result.run.about.get("seconds_per_dot")) for result in results)
+    return planned or ASSUMED_PACE / results[0].facts.conditions.speed_up
+
+
+def _own_wait(facts: RunFacts, tasks: Sequence[Task], pace: float) -> float:
     """Return how long these tasks would wait on average if they had one worker to themselves."""
     free = 0.0
     waits = []
@@ -157,15 +188,17 @@ def _own_wait(facts: RunFacts, tasks: Sequence[Task]) -> float:
         arrival = facts.arrivals[task.id]
         start = max(free, arrival)
         waits.append(start - arrival)
-        free = start + facts.work[task.id]
+        free = start + task.cost * pace
     return fmean(waits)
 
 
-def _is_flooded(facts: RunFacts) -> bool:
+def _is_flooded(results: Sequence[Result]) -> bool:
     """Return True if the busiest customers have most of the tasks or of the work, and far more than the others."""
-    busiest = _busiest_keys(facts)
+    facts = fullest(results)
+    busiest = _busiest_keys(results)
     keys = grouped(facts.tasks, key_of)
-    for weights in (dict.fromkeys(facts.work, 1.0), facts.work):
+    costs = {task.id: task.cost for task in facts.tasks}
+    for weights in (dict.fromkeys(costs, 1.0), costs):
         loads = {key: sum(weights[task.id] for task in tasks) for key, tasks in keys.items()}
         total = sum(loads.values())
         own = sum(loads[key] for key in busiest)

@@ -9,7 +9,8 @@ from statistics import fmean, median
 from typing import Literal
 
 from labkit.base.words import duration, plural
-from labkit.results.focus import Group
+from labkit.results.fault_records import OUTAGE
+from labkit.results.focus import Group, fullest, requested_faults
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import TaskTimes
 
@@ -205,7 +206,7 @@ THROUGHPUT = Rate(
 )
 BURST_TIME = Measure(
     "the time per burst",
-    lambda result: median(result.bursts),
+    lambda result: median(result.bursts or [0.0]),
     "took {} per burst",
     TOTAL_TIME_NOISE,
     heading="Time per burst",
@@ -256,14 +257,14 @@ DROPPED = Count(
 
 def group_measure(statistic: Statistic, results: Sequence[Result], group: Group | None) -> Measure:
     """Return a statistic of a group's waits, or of its times to finish if the waits are unknown."""
-    return task_measure(statistic, "wait" if _waits_are_known(results) else "finish", group)
+    return task_measure(statistic, "wait" if compares_waits(results) else "finish", group)
 
 
 def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) -> list[Measure]:
     """Return the measures that decide a comparison, the most important one first.
 
-    Duplicates come first whenever there are any. The focus's own measures follow, and then the total time. A group's
-    p95 wait counts only if the group has at least 20 tasks.
+    Duplicates always come first, and are left out only if every strategy ties at none. The focus's own measures follow,
+    and then the total time. A group's p95 wait counts only if the group has at least 20 tasks.
     """
     measures: list[Measure] = []
     if focus == "safety" or any(result.done_twice for result in results):
@@ -282,17 +283,17 @@ def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) 
     # If tasks arrive over time, the total time may be mostly pauses, and the same for every strategy.
     if not any(result.arrives for result in results):
         return measures
-    if all(result.bursts for result in results):
+    if fullest(results).times.burst_tasks:
         return [*measures, BURST_TIME]
-    return [*measures, WAIT_95 if _waits_are_known(results) else FINISH_95]
+    return [*measures, WAIT_95 if compares_waits(results) else FINISH_95]
 
 
 def tie_breakers_of(results: Sequence[Result]) -> list[Measure]:
     """Return the measures that decide between strategies that tie on all the usual ones."""
     # During an outage, every task waits equally long, and which tasks it catches is a matter of luck.
-    if any(result.facts.lost_broker for result in results):
+    if OUTAGE in requested_faults(results) or any(result.facts.lost_broker for result in results):
         return []
-    return [LONGEST_WAIT, *FINISH_TIE_BREAKERS] if _waits_are_known(results) else list(FINISH_TIE_BREAKERS)
+    return [LONGEST_WAIT, *FINISH_TIE_BREAKERS] if compares_waits(results) else list(FINISH_TIE_BREAKERS)
 
 
 def largest_cost(result: Result, rival: Result, groups: Sequence[Group]) -> Measure | None:
@@ -315,5 +316,9 @@ def largest_cost(result: Result, rival: Result, groups: Sequence[Group]) -> Meas
     return max(costs, key=growth, default=None)
 
 
-def _waits_are_known(results: Sequence[Result]) -> bool:
+def compares_waits(results: Sequence[Result]) -> bool:
+    """Return False if the times to finish stand in for the waits."""
+    # Whether a command's waits can be seen depends on its prefetch count, which mustn't change the measures.
+    if any(result.facts.conditions.command for result in results):
+        return False
     return all(result.facts.waits_are_known for result in results if result.complete)

@@ -40,7 +40,7 @@ def test_a_guess_hides_no_measure_that_would_decide_another_goal(keys, classes):
         headings = [row.heading for row in guessed.rows]
         assert len(headings) == len(set(headings))
         assert "Out of order" in headings
-        for focus in ("time", "class", "order", compared(seed, keys).focus):
+        for focus in ("time", guessed.focus, "order", compared(seed, keys).focus):
             verdict = compared(seed, keys, classes, focus=focus).verdict
             for measure in verdict.measures:
                 if len(measure.leaders(verdict.results)) == 1:

@@ -25,6 +25,7 @@ from labkit.compare.utilization import as_stream, at_utilization, capacity_note,
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import Fault
 from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity
+from labkit.results.notes import SPLIT_NOTE
 from labkit.tasks import Task, poisson_arrivals
 from labkit.tasks.patterns import Pattern, pattern_of
 from labkit.tasks.poisson_arrivals import POISSON
@@ -277,7 +278,7 @@ class Design:
         """Yield what a reader has to know about the workload to interpret the curves."""
         has_utilization = self.is_poisson or self.axis.name == "utilization"
         if self.splits_tasks:
-            yield task_attributes.SPLIT_NOTE
+            yield SPLIT_NOTE
         if has_utilization:
             yield from capacity_note(self.base.strategies, self.base.team)
         if self.is_poisson and self.axis.name in ("workers", "mean"):

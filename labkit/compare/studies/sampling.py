@@ -54,7 +54,7 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
     Poisson tasks are measured straight from the replays, which is several times as fast as building their results.
     """
     strategies = [strategy.for_model()[0] for strategy in setup.strategies]
-    tasks, _ = task_attributes.complete(setup.tasks, strategies)
+    tasks, notes = task_attributes.complete(setup.tasks, strategies, setup.focus)
     workload = SimulatedWorkload(tasks, setup.pace)
     groups = _groups(tasks, setup.warm_up)
     ideals: dict[tuple[float, ...], tuple[float, float]] = {}
@@ -69,7 +69,7 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
         )
         if not is_poisson:
             speeds = {f"worker-{number}": speed for number, speed in enumerate(team, 1)}
-            about = {"focus": setup.focus, "latency": setup.latency}
+            about = {"focus": setup.focus, "latency": setup.latency, "notes": notes}
             results.append(simulated_result(strategy, layout, speeds, workload, replayed, about))
             continue
         slots = [settings["concurrency"] for settings in layout.worker_settings]
