@@ -119,7 +119,8 @@ def finding(loads: RunLoads) -> str:
 
 def scaler_mistake(run: ChartInput) -> str:
     """Return what the run's scaler got wrong, as a clause; "" if nothing stands out."""
-    return scaler_causes.kills(run.facts) or scaling_causes.mistake(run.facts)
+    mistake = scaling_causes.mistake(run.facts)
+    return scaler_causes.kills(run.facts) or (mistake.text() if mistake else "")
 
 
 def unseen_load(loads: RunLoads) -> str:

@@ -174,9 +174,9 @@ def _cause(plan: Findings) -> Iterator[str]:
     if worse is None or plan.target is None or plan.focus != "time":
         return
     cause = timing_causes.of_difference(WAIT_95, best.result, worse.result)
-    if cause and cause not in plan.comparison.text:
+    if cause and cause.text() not in plan.comparison.text:
         yield f"With {worse.name} and {team_text(worse.compared)}, the 95th percentile is {WAIT_95.text(worse.result)}."
-        yield f"{cause}."
+        yield f"{cause.text()}."
 
 
 # --- the drawback ----------------------------------------------------------------------------

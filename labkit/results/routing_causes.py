@@ -1,14 +1,17 @@
-"""Say in one sentence why a strategy whose producer chooses the queues was slower, if the record shows it."""
+"""Find why a strategy whose producer chooses the queues was slower, if the record shows it."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
+from dataclasses import dataclass
 from itertools import groupby
 
 from labkit.results import worker_activity as activity
+from labkit.results.cause import attributed
 from labkit.results.facts import RunFacts
+from labkit.results.finding import Finding
 from labkit.results.measures import Measure
-from labkit.results.phrases import quoted, worker_names
+from labkit.results.phrases import worker_names
 from labkit.results.strategy_result import Result
 from labkit.results.worker_activity import MAJORITY
 
@@ -16,22 +19,57 @@ from labkit.results.worker_activity import MAJORITY
 MIN_STREAK = 8
 
 
+@dataclass(frozen=True)
+class JoinedAfterRouting(Finding):
+    """These workers joined after the producer had chosen a queue for every task."""
+
+    workers: tuple[str, ...]
+
+    def text(self) -> str:
+        workers = worker_names(self.workers)
+        return f"every task had already been published to another worker's queue when {workers} joined"
+
+
+@dataclass(frozen=True)
+class StaleLoads(Finding):
+    """The producer kept choosing the same queue, up to ``streak`` times in a row."""
+
+    streak: int
+
+    def text(self) -> str:
+        return (
+            f"the producer's loads were out of date, so it published up to {self.streak:,} tasks in a row to the"
+            " same worker's queue"
+        )
+
+
+@dataclass(frozen=True)
+class WrongQueues(Finding):
+    """For this ``share`` of all waiting, a task's own worker was busy while another one was idle."""
+
+    share: float
+
+    def text(self) -> str:
+        return (
+            "tasks waited for the worker that the producer had chosen, although another worker was idle for"
+            f" {self.share:.0%} of that time"
+        )
+
+
 def chooses_queues(result: Result) -> bool:
     """Return True if the producer chose each task's queue as it published."""
     return result.run.about.get("chooses_queues") is True
 
 
-def of_difference(measure: Measure, better: Result, worse: Result) -> str:
-    """Return how the producer's choices made ``worse`` lose, without a period, or "" if they don't explain that."""
+def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | None:
+    """Return how the producer's choices made ``worse`` lose, or None if they don't explain that."""
     if not chooses_queues(worse) or measure.group is not None:
-        return ""
+        return None
     if worse.facts.faults:
-        cause = _late_newcomer(better, worse)
-    elif _is_comparable(better, worse) and measure.quantity != "total":
-        cause = _avoidable_waiting(better, worse)
-    else:
-        cause = ""
-    return cause and f"With {quoted(worse.name)}, {cause}"
+        return attributed(worse.name, _late_newcomer(better, worse))
+    if _is_comparable(better, worse) and measure.quantity != "total":
+        return attributed(worse.name, _avoidable_waiting(better, worse))
+    return None
 
 
 def late_workers(facts: RunFacts) -> list[str]:
@@ -41,14 +79,14 @@ def late_workers(facts: RunFacts) -> list[str]:
     return [name for name in idle if facts.connections[name].connected[0][0] > last_published]
 
 
-def _late_newcomer(better: Result, worse: Result) -> str:
+def _late_newcomer(better: Result, worse: Result) -> Finding | None:
     if any(fault.kind != "join" for fault in worse.facts.faults):
-        return ""
+        return None
     late = late_workers(worse.facts)
     missed_work = sum(better.facts.busy_seconds.get(name, 0.0) for name in late)
     if not 0 < MAJORITY * (worse.makespan - better.makespan) * (worse.slots - len(late)) < missed_work:
-        return ""
-    return f"every task had already been published to another worker's queue when {worker_names(late)} joined"
+        return None
+    return JoinedAfterRouting(tuple(late))
 
 
 def _is_comparable(better: Result, worse: Result) -> bool:
@@ -60,7 +98,7 @@ def _is_comparable(better: Result, worse: Result) -> bool:
     return is_same_team and has_one_slot_each and not activity.slower_workers(worse.facts)
 
 
-def _avoidable_waiting(better: Result, worse: Result) -> str:
+def _avoidable_waiting(better: Result, worse: Result) -> Finding | None:
     """Return the cause if waiting for a busy worker while another was idle makes up most of the extra waiting."""
     facts = worse.facts
     avoidable = _avoidable_waits(facts)
@@ -69,21 +107,15 @@ def _avoidable_waiting(better: Result, worse: Result) -> str:
     extra = waited - sum(better.facts.times.waited.values())
     excess = total - sum(_avoidable_waits(better.facts).values())
     if not 0 < MAJORITY * extra < excess:
-        return ""
+        return None
     settings = facts.conditions.strategy
     if settings.get("loads") == "api" or settings.get("refresh"):
         in_order = [task.id for task in facts.tasks if task.id in avoidable]
         by_worker = groupby(in_order, key=lambda task_id: facts.first_attempts[task_id].worker)
         streaks = [streak for streak in (list(ids) for _, ids in by_worker) if len(streak) >= MIN_STREAK]
         if sum(avoidable[task_id] for streak in streaks for task_id in streak) > MAJORITY * excess:
-            return (
-                f"the producer's loads were out of date, so it published up to {max(map(len, streaks)):,} tasks in"
-                " a row to the same worker's queue, where they piled up while other workers ran out of work"
-            )
-    return (
-        "tasks had to wait for the worker that the producer had chosen, although another worker was idle for"
-        f" {total / waited:.0%} of that time"
-    )
+            return StaleLoads(max(map(len, streaks)))
+    return WrongQueues(total / waited)
 
 
 def _avoidable_waits(facts: RunFacts) -> dict[str, float]:

@@ -3,14 +3,44 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_right
+from collections.abc import Mapping
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import Any, NamedTuple
 
-from labkit.results.about_values import as_list, as_mapping, as_text, is_number
+from labkit.results.about_values import as_list, as_mapping, as_positive, as_text, is_number
 
 # Why a scaler gave up
 NO_PROGRESS = "no progress"
 NO_API = "no API"
+QUOTIENT_DIGITS = 9  # without rounding, 21 messages at a target of 0.7 would need 31 workers
+
+
+class ScalerSettings(NamedTuple):
+    """The settings that turn a number of messages into a number of workers."""
+
+    min_workers: int
+    max_workers: int
+    target: float
+    counts_only_ready: bool
+
+    @classmethod
+    def of(cls, strategy: Mapping[str, Any]) -> ScalerSettings | None:
+        """Return the settings that a run recorded for its strategy, or None if any is missing."""
+        fewest = _count(strategy.get("min_workers"))
+        most = _count(strategy.get("max_workers"))
+        target = as_positive(strategy.get("target"))
+        if fewest is None or most is None or not target:
+            return None
+        return cls(fewest, most, target, strategy.get("metric") == "ready")
+
+    def wanted(self, messages: int) -> int:
+        """Return how many workers the scaler wants if it counts this many messages."""
+        workers = math.ceil(round(messages / self.target, QUOTIENT_DIGITS))
+        # However large the target is, a message needs a worker.
+        workers = max(workers, min(messages, 1), self.min_workers)
+        return min(workers, self.max_workers)
 
 
 class Reading(NamedTuple):
@@ -108,6 +138,11 @@ class Scaling:
             if is_number(row.get("requested"))
         ]
         return cls(time(data["began"]), tuple(readings), tuple(shifts), as_text(data.get("gave_up")))
+
+    def reading_at(self, time: float) -> Reading | None:
+        """Return the reading that held at this time, or None before the first one."""
+        position = bisect_right(self.readings, time, key=attrgetter("time"))
+        return self.readings[position - 1] if position else None
 
     def shift_at(self, worker: str, time: float) -> Shift | None:
         """Return the latest shift of a worker with this name that had begun by this time."""

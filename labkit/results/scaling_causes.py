@@ -1,53 +1,100 @@
-"""Say in one sentence what an autoscaler got wrong in a run, if the record shows it."""
+"""Find what an autoscaler got wrong in a run, and why its tasks waited, if the record shows it."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
 
-from labkit.base.words import plural
 from labkit.ledger import Span
 from labkit.ledger.evidence import Evidence
 from labkit.results import cost
+from labkit.results import scaling_findings as kinds
+from labkit.results.cause import attributed
 from labkit.results.facts import RunFacts
-from labkit.results.measures import NOISE_SECONDS
-from labkit.results.phrases import quoted, worker_names
-from labkit.results.scaling import NO_API, Scaling
+from labkit.results.finding import Finding
+from labkit.results.measures import NOISE_SECONDS, Measure
+from labkit.results.scaling import NO_API, ScalerSettings, Scaling
+from labkit.results.scaling_shortage import Reason, Shortage, shortage, slots_per_worker
 from labkit.results.slot_use import Period
 from labkit.results.strategy_result import Result
 from labkit.results.worker_activity import MAJORITY
 
-
-def of_scaling(result: Result) -> str:
-    """Return what went wrong with this strategy's scaler, without a period; "" if nothing stands out."""
-    finding = mistake(result.facts)
-    return f"With {quoted(result.name)}, {finding}" if finding else ""
+# A scaler's lag and its workers' startup count as one cause, because they follow each other at every scale-up.
+_CAUSES = ((Reason.LAG, Reason.STARTUP), (Reason.UNCOUNTED,), (Reason.TARGET,), (Reason.MAXIMUM,))
 
 
-def mistake(facts: RunFacts) -> str:
-    """Return the same as ``of_scaling``, as a clause without the strategy's name."""
+def of_scaling(result: Result) -> Finding | None:
+    """Return what went wrong with this strategy's scaler, or None if nothing stands out."""
+    return attributed(result.name, mistake(result.facts))
+
+
+def mistake(facts: RunFacts) -> Finding | None:
+    """Return the same as ``of_scaling``, without the strategy's name."""
     scaling = facts.scaling
     if scaling is None or scaling.gave_up:
-        return ""
-    return _interruptions(facts) or _unused_workers(facts, scaling) or _hidden_backlog(facts, scaling)
+        return None
+    return (
+        _interruptions(facts, scaling)
+        or _unused_workers(facts, scaling)
+        or _hidden_backlog(facts, scaling)
+        or _uncounted_tasks(facts)
+    )
 
 
-def of_giving_up(facts: RunFacts) -> str:
-    """Return why the lab ended a scaled run with tasks left, as a clause; "" if it didn't."""
+def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | None:
+    """Return why the scaler of ``worse`` had fewer workers than ``better`` did, if that made it lose."""
+    facts = worse.facts
+    if facts.scaling is None or measure.group is not None or not _differ_only_in_size(better, worse):
+        return None
+    most_slots = better.peak_workers * slots_per_worker(better.facts)
+    own = facts.once(shortage, most_slots)
+    rivals = better.facts.once(shortage, most_slots)
+    extra = own.missing(Reason) - rivals.missing(Reason)
+    enough = MAJORITY * (measure.value(worse) - measure.value(better))
+    for reasons in _CAUSES:
+        is_main_reason = own.missing(reasons) - rivals.missing(reasons) > MAJORITY * extra > 0
+        if is_main_reason and own.seconds(reasons) > enough:
+            return attributed(worse.name, _too_few_workers(worse, own, reasons[0]))
+    return None
+
+
+def _differ_only_in_size(better: Result, worse: Result) -> bool:
+    """Return True if both teams had equally fast workers, and nothing disturbed their work."""
+    speeds = {*better.facts.conditions.speeds.values(), *worse.facts.conditions.speeds.values()}
+    return len(speeds) <= 1 and not any(
+        result.facts.faults or result.interrupted for result in (better, worse)
+    )
+
+
+def _too_few_workers(result: Result, lack: Shortage, reason: Reason) -> Finding | None:
+    facts = result.facts
+    settings = facts.conditions.strategy
+    if reason is Reason.UNCOUNTED:
+        return _running_tasks_uncounted(facts)
+    if reason is Reason.TARGET:
+        return kinds.HighTarget(settings["target"], result.peak_workers)
+    if reason is Reason.MAXIMUM:
+        is_reached = result.peak_workers == settings["max_workers"]
+        return kinds.AtMaximum(result.peak_workers) if is_reached else None
+    lag = facts.workload_seconds(lack.seconds([Reason.LAG]))
+    startup = facts.workload_seconds(lack.seconds([Reason.STARTUP]))
+    return kinds.LateWorkers(lag, startup)
+
+
+def of_giving_up(facts: RunFacts) -> Finding | None:
+    """Return why the lab ended a scaled run with tasks left, or None if it didn't."""
     if facts.scaling is None or not facts.scaling.gave_up:
-        return ""
+        return None
     if facts.scaling.gave_up == NO_API:
-        return "the scaler had no worker running and got no answer from the management API, so the lab ended the run"
-    finding = _interruptions(facts) or "the scaler kept removing its workers"
-    advice = "" if _ignored_grace(facts) else "a longer grace period, or "
-    return f"{finding}. The lab ended the run because no task was finishing; try {advice}min_workers=1"
+        return kinds.NoWorkerAndNoApi()
+    return kinds.NoProgress(_were_uncounted(facts, facts.scaling), _ignored_grace(facts))
 
 
-def of_missing_counts(result: Result) -> str:
-    """Return for how long the scaler had to do without the API, without a period; "" if it never did."""
+def of_missing_counts(result: Result) -> Finding | None:
+    """Return for how long the scaler had to do without the API, or None if it never did."""
     facts = result.facts
     if facts.scaling is None or facts.scaling.gave_up == NO_API:
-        return ""
+        return None
     periods = _periods(facts, facts.scaling)
     outages = [
         period
@@ -55,30 +102,54 @@ def of_missing_counts(result: Result) -> str:
         if reading.ready is None
     ]
     if not (seconds := _length(outages)):
-        return ""
-    return (
-        f"With {quoted(result.name)}, the scaler got no counts from the management API for about"
-        f" {facts.time_text(seconds)}, and held the team's size"
+        return None
+    return attributed(result.name, kinds.NoCounts(facts.workload_seconds(seconds)))
+
+
+def _interruptions(facts: RunFacts, scaling: Scaling) -> Finding | None:
+    attempts = facts.once(cost.scaler_interruptions)
+    if not attempts:
+        return None
+    wasted = 0.0
+    if all(facts.evidence[attempt.worker] is Evidence.WORK for attempt in attempts):
+        wasted = sum(map(facts.working_time, attempts))
+    return kinds.BusyWorkersRemoved(
+        tasks=len({attempt.task_id for attempt in attempts}),
+        times=len(attempts),
+        wasted_seconds=facts.workload_seconds(wasted),
+        were_uncounted=_were_uncounted(facts, scaling),
+        ignored_grace=_ignored_grace(facts),
     )
 
 
-def _interruptions(facts: RunFacts) -> str:
+def _were_uncounted(facts: RunFacts, scaling: Scaling) -> bool:
+    """Return True if most interruptions came from a scale-down that counting the running tasks would have prevented."""
     attempts = facts.once(cost.scaler_interruptions)
-    if not attempts:
-        return ""
-    tasks = len({attempt.task_id for attempt in attempts})
-    finding = f"the scaler removed busy workers, which interrupted {plural(tasks, 'task')}"
-    if len(attempts) == 1:
-        finding = "the scaler removed a busy worker, which interrupted its task"
-    elif len(attempts) > tasks:
-        finding += f" {len(attempts):,} times{' in all' if tasks > 1 else ''}"
-    if all(facts.evidence[attempt.worker] is Evidence.WORK for attempt in attempts):
-        finding += f" and threw away {facts.time_text(sum(map(facts.working_time, attempts)))} of work"
-    if _ignored_grace(facts):
-        finding += (
-            ". Your workers exit on SIGTERM without finishing their tasks, so a grace period doesn't help"
-        )
-    return finding
+    rule = ScalerSettings.of(facts.conditions.strategy)
+    if rule is None or not rule.counts_only_ready:
+        return False
+    avoidable = 0
+    for attempt in attempts:
+        shift = scaling.shift_at(attempt.worker, attempt.ended)
+        reading = None if shift is None else scaling.reading_at(shift.dismissed)
+        if shift is None or reading is None or reading.ready is None:
+            continue
+        running = sum(other.started <= shift.dismissed <= other.ended for other in facts.attempts)
+        avoidable += rule.wanted(reading.ready + running) > reading.workers
+    return avoidable > MAJORITY * len(attempts)
+
+
+def _uncounted_tasks(facts: RunFacts) -> Finding | None:
+    """Return the finding if counting the running tasks would have added workers for most of the time that tasks queued."""
+    lack = facts.once(shortage)
+    if lack.seconds([Reason.UNCOUNTED]) <= MAJORITY * lack.queued_seconds:
+        return None
+    return _running_tasks_uncounted(facts)
+
+
+def _running_tasks_uncounted(facts: RunFacts) -> Finding:
+    seconds = facts.once(shortage).seconds([Reason.UNCOUNTED])
+    return kinds.RunningTasksUncounted(facts.workload_seconds(seconds))
 
 
 def _ignored_grace(facts: RunFacts) -> bool:
@@ -91,7 +162,7 @@ def _ignored_grace(facts: RunFacts) -> bool:
     return not any(shift is not None and shift.was_killed for shift in shifts)
 
 
-def _unused_workers(facts: RunFacts, scaling: Scaling) -> str:
+def _unused_workers(facts: RunFacts, scaling: Scaling) -> Finding | None:
     """Return how many added workers got nothing if, for most of their time, tasks waited at other workers."""
     buffered = _buffered(facts)
     waiting = _merged((attempt.delivered, attempt.started) for attempt in buffered)
@@ -105,13 +176,12 @@ def _unused_workers(facts: RunFacts, scaling: Scaling) -> str:
                 unused.add(shift)
                 periods.append((connected, min(left, facts.once(cost.end_of_run))))
     if _overlap(waiting, periods) <= MAJORITY * _length(periods):
-        return ""
+        return None
     held = [attempt for attempt in buffered if _overlap([(attempt.delivered, attempt.started)], periods)]
-    added = plural(len(unused), "worker")
-    return f"the scaler added {added} that processed nothing, while tasks waited in {_buffers(facts, held)}"
+    return kinds.UnusedWorkers(len(unused), _holders(facts, held))
 
 
-def _hidden_backlog(facts: RunFacts, scaling: Scaling) -> str:
+def _hidden_backlog(facts: RunFacts, scaling: Scaling) -> Finding | None:
     """Return the finding if, for most of the run, tasks waited at workers while the scaler counted no message."""
     settings = facts.conditions.strategy
     blind = []
@@ -123,12 +193,9 @@ def _hidden_backlog(facts: RunFacts, scaling: Scaling) -> str:
     waiting = _merged((attempt.delivered, attempt.started) for attempt in buffered)
     seconds = _overlap(waiting, blind)
     if seconds <= MAJORITY * facts.once(cost.end_of_run):
-        return ""
+        return None
     held = [attempt for attempt in buffered if _overlap([(attempt.delivered, attempt.started)], blind)]
-    return (
-        f"the queue looked empty to the scaler for {facts.time_text(seconds)}, while tasks waited in"
-        f" {_buffers(facts, held)}"
-    )
+    return kinds.HiddenBacklog(facts.workload_seconds(seconds), _holders(facts, held))
 
 
 def _buffered(facts: RunFacts) -> list[Span]:
@@ -136,9 +203,8 @@ def _buffered(facts: RunFacts) -> list[Span]:
     return [attempt for attempt in facts.attempts if attempt.started - attempt.delivered > NOISE_SECONDS]
 
 
-def _buffers(facts: RunFacts, attempts: Sequence[Span]) -> str:
-    workers = facts.conditions.in_order({attempt.worker for attempt in attempts})
-    return f"the prefetch {'buffer' if len(workers) == 1 else 'buffers'} of {worker_names(workers)}"
+def _holders(facts: RunFacts, attempts: Sequence[Span]) -> tuple[str, ...]:
+    return tuple(facts.conditions.in_order({attempt.worker for attempt in attempts}))
 
 
 def _periods(facts: RunFacts, scaling: Scaling) -> list[Period]:

@@ -1,4 +1,4 @@
-"""Say in one sentence why a strategy was slower than another, if the record shows it.
+"""Find why a strategy was slower than another, if the record shows it.
 
 A cause counts only if it accounts for more than half of the difference. That many seconds are called ``enough``.
 """
@@ -10,17 +10,17 @@ from collections.abc import Sequence
 from itertools import accumulate
 from statistics import fmean, median
 
-from labkit.base.words import called, plural, some
-from labkit.results import routing_causes
+from labkit.results import routing_causes, scaling_causes
+from labkit.results import timing_findings as kinds
 from labkit.results import worker_activity as activity
+from labkit.results.cause import attributed
 from labkit.results.facts import RunFacts
+from labkit.results.finding import Finding
 from labkit.results.focus import Group, class_of
 from labkit.results.measures import FINISH_MEAN, NOISE_SECONDS, Measure
-from labkit.results.phrases import one_line, quoted, worker_names
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import TaskTimes
 from labkit.results.worker_activity import MAJORITY, TaskWait
-from labkit.tasks import Task
 
 MIN_IDLE_SHARE = 0.1  # of the total time; workers with less idle time are as good as fully used
 # The tasks that stand for an average, as shares of the time that tasks lost
@@ -28,64 +28,41 @@ SAMPLES = (0.5, 0.3, 0.7, 0.1, 0.9)
 MIN_FETCHES = 3  # that show how long a worker usually waits for a delivery
 
 
-def of_difference(measure: Measure, better: Result, worse: Result) -> str:
-    """Return why ``worse`` lost on this measure, without a period, or "" if no single cause stands out."""
+def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | None:
+    """Return why ``worse`` lost on this measure, or None if no single cause stands out."""
     if not all(result.facts.waits_are_known and result.facts.attempts for result in (better, worse)):
-        return ""
-    # These causes assume a fixed team. ``scaling_causes`` has the others.
+        return None
     if better.facts.scaling or worse.facts.scaling:
-        return ""
+        return scaling_causes.of_difference(measure, better, worse)
     if cause := routing_causes.of_difference(measure, better, worse):
         return cause
     enough = MAJORITY * (measure.value(worse) - measure.value(better))
     if measure.quantity == "total":
-        cause = _longer_run(better, worse, enough)
-    else:
-        cause = _later_tasks(measure, better, worse, enough)
-    if cause:
-        return f"With {quoted(worse.name)}, {cause}"
-    return _smaller_team(measure, better, worse, enough) if worse.slots < better.slots else ""
+        return attributed(worse.name, _longer_run(better, worse, enough))
+    return attributed(worse.name, _later_tasks(measure, better, worse, enough))
 
 
-def _smaller_team(measure: Measure, better: Result, worse: Result, enough: float) -> str:
-    """Return the cause if the missing workers could have taken over enough work, or if tasks waited for a worker."""
-    if measure.quantity == "total":
-        seconds = sum(worse.facts.busy_seconds.values()) * (1 / worse.slots - 1 / better.slots)
-    else:
-        wait = activity.task_wait(worse.facts, _representatives(measure, better, worse)[0])
-        seconds = sum(wait.work.values()) / worse.slots if not wait.idle_workers else 0.0
-    if seconds <= enough:
-        return ""
-    team = plural(worse.slots, "worker")
-    if any(result.slots > result.workers for result in (better, worse)):
-        team = plural(worse.slots, "slot")
-        if worse.workers > 1:
-            team += " in total"
-    return f"{quoted(worse.name)} had only {team}, while {quoted(better.name)} had {better.slots:,}"
-
-
-def of_tie(results: Sequence[Result]) -> str:
-    """Return why no strategy could do better than the others, or "" if the record doesn't show that."""
+def of_tie(results: Sequence[Result]) -> Finding | None:
+    """Return why no strategy could do better than the others, or None if the record doesn't show that."""
     if any(result.facts.scaling for result in results):
-        return ""
-    joined = [newcomer for result in results for newcomer in activity.newcomers(result.facts)[:1]]
-    if len(joined) == len(results):
-        low = min(newcomer.finished for newcomer in joined)
-        high = max(newcomer.finished for newcomer in joined)
-        return f"The new worker finished {'' if low == high else f'{low:,} to '}{plural(high, 'task')} in each run"
+        return None
+    newcomers = [activity.newcomers(result.facts) for result in results]
+    if all(len(joined) == 1 for joined in newcomers):
+        finished = [joined[0].finished for joined in newcomers]
+        return kinds.NewcomerInEachRun(min(finished), max(finished))
     if not all(result.facts.waits_are_known and result.facts.busy_shares for result in results):
-        return ""
-    if all(result.longest_wait * result.facts.conditions.speed_up <= NOISE_SECONDS for result in results):
-        return "A worker was free for every task, so there was no waiting for a strategy to reduce"
+        return None
+    if all(result.facts.workload_seconds(result.longest_wait) <= NOISE_SECONDS for result in results):
+        return kinds.NoWaiting()
     if all(activity.idle_share(result.facts, result.facts.workers) < MIN_IDLE_SHARE for result in results):
-        return "The workers were almost always busy in each run, so there was little idle time for a strategy to use"
-    return ""
+        return kinds.NoIdleTime()
+    return None
 
 
 # --- the total time --------------------------------------------------------------------------
 
 
-def _longer_run(better: Result, worse: Result, enough: float) -> str:
+def _longer_run(better: Result, worse: Result, enough: float) -> Finding | None:
     """Return the cause of the extra time, as seen from the worker that finished last. Faults are checked first."""
     facts = worse.facts
     last = activity.last_attempt(facts)
@@ -97,36 +74,39 @@ def _longer_run(better: Result, worse: Result, enough: float) -> str:
     better_fetching = activity.fetching_per_slot(better.facts, rival) * max(1.0, more_tasks)
     if activity.fetching_per_slot(facts, last.worker) - better_fetching > enough:
         fetches = activity.fetch_times(facts, last.worker)
-        how = (
-            "polling for"
-            if last.worker in facts.conditions.poll_intervals
-            else "waiting for RabbitMQ to deliver"
-        )
-        return f"{worker_names([last.worker])} spent an average of {facts.time_text(fmean(fetches))} {how} each task"
+        is_polling = last.worker in facts.conditions.poll_intervals
+        return kinds.SlowDeliveries((last.worker,), facts.workload_seconds(fmean(fetches)), is_polling)
     if cause := _slow_deliveries(better, worse, enough):
         return cause
+    # A smaller team needs no explanation.
     if worse.slots < better.slots:
-        return ""
+        return None
     # The wait for a first attempt says nothing about why a later attempt ended so late.
     wait = activity.task_wait(facts, last.task_id) if facts.first_attempts[last.task_id] is last else None
-    if wait and facts.conditions.any_pool([last.worker]) and (cause := _unused_slots(facts, wait, enough)):
+    in_pool_buffer = wait and facts.conditions.any_pool([last.worker]) and wait.was_prefetched
+    if (
+        wait
+        and in_pool_buffer
+        and not wait.was_paused
+        and (cause := _idle_elsewhere(facts, wait, None, enough))
+    ):
         return cause
     if facts.busy_per_slot[last.worker] - max(better.facts.busy_per_slot.values()) > enough:
         return _uneven_work(better, worse, last.worker, enough)
-    return _wait(facts, wait, None, enough) if wait else ""
+    return _wait(facts, wait, None, enough) if wait else None
 
 
-def _reconnecting(facts: RunFacts, enough: float) -> str:
+def _reconnecting(facts: RunFacts, enough: float) -> Finding | None:
     """Return the cause if the worker that finished last got too much of a shared backlog when it reconnected."""
     worker = activity.last_attempt(facts).worker
     if worker not in facts.reconnected:
-        return ""
+        return None
     queues = {tuple(subscription.queues) for subscription in facts.ledger.routing.subscriptions.values()}
     back = facts.connections[worker].connected[-1][0]
     if len(queues) > 1 or all(
         attempt.worker == worker for attempt in facts.attempts if attempt.started < back
     ):
-        return ""
+        return None
     remaining = [attempt for attempt in facts.attempts if attempt.ended > back]
     others = [attempt for attempt in remaining if attempt.worker != worker]
     batch = [
@@ -138,14 +118,11 @@ def _reconnecting(facts: RunFacts, enough: float) -> str:
         len(batch) < 2
         or activity.excess_work(facts, worker, batch + others, activity.final_team(facts)) <= enough
     ):
-        return ""
-    if len(batch) == len(remaining):
-        return f"{worker_names([worker])} was the first to resubscribe, and got all {len(batch):,} remaining tasks"
-    share = f"{len(batch):,} of the {len(remaining):,} remaining tasks"
-    return f"{worker_names([worker])} got {share} as soon as it reconnected"
+        return None
+    return kinds.BacklogOnReconnecting(worker, len(batch), len(remaining))
 
 
-def _slow_deliveries(better: Result, worse: Result, enough: float) -> str:
+def _slow_deliveries(better: Result, worse: Result, enough: float) -> Finding | None:
     """Return the cause if some workers of a shared queue waited for every delivery."""
 
     def usual_fetches(facts: RunFacts) -> dict[str, list[float]]:
@@ -155,54 +132,31 @@ def _slow_deliveries(better: Result, worse: Result, enough: float) -> str:
 
     facts = worse.facts
     if len(worse.run.about.get("queue_arguments", ())) != 1 or facts.conditions.poll_intervals:
-        return ""
+        return None
     fetches = usual_fetches(facts)
     longest = max((own[0] for own in fetches.values()), default=0.0)
     slow = {name: own for name, own in fetches.items() if own[0] > MAJORITY * longest}
     extra = sum(map(sum, slow.values())) - sum(map(sum, usual_fetches(better.facts).values()))
     if extra / worse.slots <= enough:
-        return ""
-    usual = facts.time_text(median(own[0] for own in slow.values()))
-    return f"{worker_names(facts.conditions.in_order(slow))} typically waited {usual} for RabbitMQ to deliver each task"
+        return None
+    average = fmean(seconds for name in slow for seconds in activity.fetch_times(facts, name))
+    return kinds.SlowDeliveries(tuple(facts.conditions.in_order(slow)), facts.workload_seconds(average))
 
 
-def _joining(better: Result, worse: Result, enough: float) -> str:
+def _joining(better: Result, worse: Result, enough: float) -> Finding | None:
     """Return the cause if a new worker got less to do because the backlog had already been delivered."""
     for helpful, idle in zip(activity.newcomers(better.facts), activity.newcomers(worse.facts), strict=False):
         work = better.facts.busy_seconds[helpful.name] - worse.facts.busy_seconds[idle.name]
         others = [name for name in activity.final_team(worse.facts) if name != idle.name]
         saving = work / max(1, sum(map(worse.facts.conditions.slots_of, others)))
         if idle.finished < helpful.finished and idle.queued < helpful.queued and saving > enough:
-            left = f"only {plural(idle.queued, 'task was', 'tasks were')}" if idle.queued else "no tasks were"
-            return (
-                f"{left} left in the queue when {worker_names([idle.name])} joined, so it finished"
-                f" {f'{idle.finished:,}' if idle.finished else 'none'}; with {quoted(better.name)}, it finished"
-                f" {helpful.finished:,}"
+            return kinds.LittleLeftToJoin(
+                idle.name, idle.queued, idle.finished, better.name, helpful.finished
             )
-    return ""
+    return None
 
 
-def _unused_slots(facts: RunFacts, wait: TaskWait, enough: float) -> str:
-    """Return the cause if a task sat in a pool's buffer while another worker had room for over ``enough`` seconds."""
-    holder = wait.attempt.worker
-    others = {
-        name: seconds for name, seconds in wait.idle_seconds.items() if name != holder and seconds > enough
-    }
-    if not others or not wait.was_prefetched or wait.was_paused:
-        return ""
-    if wait.idle_workers:
-        return _wait(facts, wait, None, enough)
-    idlest = max(others, key=others.__getitem__)
-    state = "had free slots" if facts.conditions.any_pool([idlest]) else "was idle"
-    task = next(task for task in facts.tasks if task.id == wait.attempt.task_id)
-    return (
-        f"task {one_line(task.label)} waited {facts.time_text(wait.seconds)} in the prefetch buffer of"
-        f" {worker_names([holder])}, while {worker_names([idlest])} {state} for {facts.time_text(others[idlest])}"
-        " of that time"
-    )
-
-
-def _uneven_work(better: Result, worse: Result, busiest: str, enough: float) -> str:
+def _uneven_work(better: Result, worse: Result, busiest: str, enough: float) -> Finding | None:
     facts = worse.facts
     count = activity.tasks_finished_by(facts, [busiest])
     extra_share = 1 - activity.tasks_finished_by(better.facts, [busiest]) / max(1, count)
@@ -210,9 +164,9 @@ def _uneven_work(better: Result, worse: Result, busiest: str, enough: float) -> 
         return _slow_workers(better, worse, [busiest])
     others = [name for name in activity.undisturbed_workers(facts) if name != busiest]
     if not others:
-        return ""
+        return None
     if activity.workers_of(facts, facts.first_attempts) == [busiest]:
-        return f"{worker_names([busiest])} processed every task, while {worker_names(others)} got none"
+        return kinds.OnlyOneWorker(busiest, tuple(others))
     long_tasks = activity.long_tasks(facts)
     holders = activity.workers_of(facts, long_tasks)
     spared = [name for name in others if name not in holders]
@@ -220,42 +174,39 @@ def _uneven_work(better: Result, worse: Result, busiest: str, enough: float) -> 
     excess = activity.excess_work(facts, busiest, long_attempts, {busiest, *others, *holders})
     was_dispatch = not any(attempt.redelivered for attempt in long_attempts)
     if spared and was_dispatch and excess > enough and len(long_tasks) > len(holders):
-        return (
-            f"the {len(long_tasks):,} longest tasks all went to {worker_names(holders)}, so {_were(facts, spared)} idle"
-            f" {activity.idle_share(facts, spared):.0%} of the time"
-        )
+        return kinds.LongTasksTogether(len(long_tasks), tuple(holders), _idleness(facts, spared))
     idlest = min(others, key=facts.busy_per_slot.__getitem__)
     if activity.idle_share(facts, [idlest]) < MIN_IDLE_SHARE:
-        return ""
-    work = f"{facts.time_text(facts.busy_seconds[busiest])} of work"
+        return None
     redelivered = sum(
         facts.working_time(attempt)
         for attempt in facts.attempts
         if attempt.worker == busiest and attempt.redelivered
     )
-    if redelivered / facts.conditions.slots_of(busiest) > enough:
-        work += f", including {facts.time_text(redelivered)} of redelivered tasks"
-    return (
-        f"{worker_names([busiest])} got {work}, while"
-        f" {_were(facts, [idlest])} idle {activity.idle_share(facts, [idlest]):.0%} of the time"
+    if redelivered / facts.conditions.slots_of(busiest) <= enough:
+        redelivered = 0.0
+    work = facts.workload_seconds(facts.busy_seconds[busiest])
+    return kinds.UnevenWork(busiest, work, _idleness(facts, [idlest]), facts.workload_seconds(redelivered))
+
+
+def _idleness(facts: RunFacts, workers: Sequence[str]) -> kinds.Idleness:
+    return kinds.Idleness(
+        tuple(workers), activity.idle_share(facts, workers), facts.conditions.any_pool(workers)
     )
 
 
-def _slow_workers(better: Result, worse: Result, workers: Sequence[str]) -> str:
+def _slow_workers(better: Result, worse: Result, workers: Sequence[str]) -> Finding | None:
     count = activity.tasks_finished_by(worse.facts, workers)
     fewer = activity.tasks_finished_by(better.facts, workers)
     if count <= fewer:
-        return ""
-    return (
-        f"{worker_names(workers)} got {plural(count, 'task')} despite being slower;"
-        f" {quoted(better.name)} gave {'it' if len(workers) == 1 else 'them'} {f'{fewer:,}' if fewer else 'none'}"
-    )
+        return None
+    return kinds.SlowWorkers(tuple(workers), count, better.name, fewer)
 
 
 # --- the times of individual tasks -----------------------------------------------------------
 
 
-def _later_tasks(measure: Measure, better: Result, worse: Result, enough: float) -> str:
+def _later_tasks(measure: Measure, better: Result, worse: Result, enough: float) -> Finding | None:
     """Return what held up the tasks that are representative of the measure."""
     facts = worse.facts
     waits = [activity.task_wait(facts, task_id) for task_id in _representatives(measure, better, worse)]
@@ -272,15 +223,16 @@ def _later_tasks(measure: Measure, better: Result, worse: Result, enough: float)
         and (cause := _slow_workers(better, worse, slower))
     ):
         return cause
+    # A smaller team needs no explanation.
     if worse.slots < better.slots:
-        return ""
+        return None
     # Most of the tasks that stand for an average must have waited for the same reason as the example.
     causes = [
         _wait(facts, wait, measure.group, enough)
         for wait in waits
         if bool(wait.idle_workers) == bool(waits[0].idle_workers) and wait.was_paused == waits[0].was_paused
     ]
-    return causes[0] if sum(map(bool, causes)) > MAJORITY * len(waits) else ""
+    return causes[0] if sum(map(bool, causes)) > MAJORITY * len(waits) else None
 
 
 def _counterparts(better: Result, worse: Result) -> dict[str, str]:
@@ -329,51 +281,69 @@ def _task_at(measure: Measure, result: Result) -> str:
     return min((task_id for task_id in candidates if seconds[task_id] >= limit), key=seconds.__getitem__)
 
 
-def _wait(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> str:
-    reason = (
-        _idle_workers(facts, wait, enough)
-        if wait.idle_workers or wait.was_paused
-        else _other_tasks(facts, wait, group, enough)
-    )
-    if not reason:
-        return ""
-    task = next(task for task in facts.tasks if task.id == wait.attempt.task_id)
-    name = f"task {one_line(task.label)}"
-    if group is not None and group.label_of(task):
-        is_class = group.label_of is class_of
-        name = (
-            f"{name}, one of the {_described(group, [task], 'tasks')},"
-            if is_class
-            else _described(group, [task], name)
-        )
-    return f"{name} waited {facts.time_text(wait.seconds)} {reason}"
-
-
-def _idle_workers(facts: RunFacts, wait: TaskWait, enough: float) -> str:
-    """Return why a task waited although some worker wasn't processing anything, or had a free slot."""
-    name = wait.attempt.worker
-    worker = worker_names([name])
+def _wait(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> Finding | None:
+    """Return why one task waited."""
+    worker = wait.attempt.worker
     if wait.was_paused:
-        paused = facts.time_text(wait.paused_seconds)
-        part = "" if paused == facts.time_text(wait.seconds) else f" for {paused} of that time"
-        return f"for {worker}, which was paused{part}" if wait.paused_seconds > enough else ""
-    if max(wait.idle_seconds.values()) <= enough:
-        return ""
-    if name not in wait.idle_workers:
-        where = f"in the prefetch buffer of {worker}" if wait.was_prefetched else f"in the queue for {worker}"
-        if facts.conditions.any_pool(wait.idle_workers):
-            return f"{where}, while {worker_names(wait.idle_workers)} had free slots most of that time"
-        return f"{where}, while {_were(facts, wait.idle_workers)} mostly idle"
-    slots = facts.conditions.slots_of(name)
-    free = f"although {worker} had a free slot" if slots > 1 else f"although {worker} was free"
-    if interval := facts.conditions.poll_intervals.get(name):
-        return f"{free}, because it polled only every {facts.time_text(interval)}"
-    if slots > 1 and (used := activity.slots_used(facts, name)) < slots and wait.work:
-        return f"while {worker} never used more than {used:,} of its {slots:,} slots"
-    return f"{free}, because of the network's latency" if facts.conditions.latency else ""
+        if wait.paused_seconds <= enough:
+            return None
+        return kinds.PausedWorker(
+            _summary(facts, wait, group), worker, facts.workload_seconds(wait.paused_seconds)
+        )
+    if worker in wait.idle_workers:
+        return _late_delivery(facts, wait, group, enough)
+    if wait.idle_workers:
+        return _idle_elsewhere(facts, wait, group, enough)
+    return _other_tasks(facts, wait, group, enough)
 
 
-def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> str:
+def _summary(facts: RunFacts, wait: TaskWait, group: Group | None) -> kinds.Wait:
+    task = next(task for task in facts.tasks if task.id == wait.attempt.task_id)
+    seconds = facts.workload_seconds(wait.seconds)
+    if group is None:
+        return kinds.Wait(task.label, seconds)
+    if group.label_of is class_of:
+        return kinds.Wait(task.label, seconds, task_class=task.task_class)
+    return kinds.Wait(task.label, seconds, customer=group.label_of(task))
+
+
+def _idle_elsewhere(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> Finding | None:
+    """Return the cause if a worker other than the task's own had room for over ``enough`` seconds of its wait."""
+    worker = wait.attempt.worker
+    others = [name for name, seconds in wait.idle_seconds.items() if name != worker and seconds > enough]
+    if not others:
+        return None
+    idlest = max(others, key=wait.idle_seconds.__getitem__)
+    return kinds.IdleElsewhere(
+        wait=_summary(facts, wait, group),
+        worker=worker,
+        was_prefetched=wait.was_prefetched,
+        idle_worker=idlest,
+        idle_seconds=facts.workload_seconds(wait.idle_seconds[idlest]),
+        has_pool=facts.conditions.any_pool([idlest]),
+    )
+
+
+def _late_delivery(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> Finding | None:
+    """Return why a task waited although its own worker had room for most of that time."""
+    worker = wait.attempt.worker
+    if wait.idle_seconds[worker] <= enough:
+        return None
+    interval = facts.conditions.poll_intervals.get(worker, 0.0)
+    if interval > enough:
+        return kinds.LateDelivery(_summary(facts, wait, group), worker, facts.workload_seconds(interval))
+    slots = facts.conditions.slots_of(worker)
+    used = activity.slots_used(facts, worker)
+    if used < slots and wait.work:
+        return kinds.UnusedSlots(worker, used, slots)
+    # At worst, this task and each one that the worker started before it needed a round trip.
+    round_trips = 1 + sum(facts.first_attempts[task_id].worker == worker for task_id in wait.started_first)
+    if round_trips * 2 * facts.conditions.latency > enough:
+        return kinds.LateDelivery(_summary(facts, wait, group), worker)
+    return None
+
+
+def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> Finding | None:
     """Return which tasks kept the workers busy while this one waited."""
     slots = max(1, sum(map(facts.conditions.slots_of, wait.busy_workers)))
     if group is not None:
@@ -381,29 +351,14 @@ def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None, enough: f
             task for task in facts.tasks if task.id in wait.work and group.label_of(task) not in group.labels
         ]
         if sum(wait.work[task.id] for task in outsiders) / slots > max(enough, MAJORITY * wait.seconds):
-            tasks = _described(group, outsiders, "task" if len(outsiders) == 1 else "tasks")
-            return f"while the workers were mostly busy with {len(outsiders):,} {tasks}"
+            labels = tuple(dict.fromkeys(map(group.label_of, outsiders)))
+            are_classes = group.label_of is class_of
+            return kinds.BehindOtherGroups(_summary(facts, wait, group), len(outsiders), labels, are_classes)
     positions = {task.id: position for position, task in enumerate(facts.tasks)}
     later = [
         task_id for task_id in wait.started_first if positions[task_id] > positions[wait.attempt.task_id]
     ]
     if sum(wait.work.get(task_id, 0.0) for task_id in later) / slots <= enough:
-        return ""
-    where = (
-        f"in the prefetch buffer of {worker_names([wait.attempt.worker])}, " if wait.was_prefetched else ""
-    )
-    return f"{where}while {plural(len(later), 'task')} that had been published after it went first"
-
-
-def _described(group: Group, tasks: Sequence[Task], noun: str) -> str:
-    """Return the noun with the classes or the customers of these tasks: "long tasks", "tasks from Megastore"."""
-    labels = [called(one_line(label)) for label in dict.fromkeys(map(group.label_of, tasks))]
-    if group.label_of is class_of:
-        return f"{labels[0] or 'unlabeled'} {noun}" if len(labels) == 1 else f"{noun} of other classes"
-    return f"{noun} from {some([label or 'no customer' for label in labels], 3)}"
-
-
-def _were(facts: RunFacts, workers: Sequence[str]) -> str:
-    if facts.conditions.any_pool(workers):
-        return f"the slots of {worker_names(workers)} were"
-    return f"{worker_names(workers)} {'was' if len(workers) == 1 else 'were'}"
+        return None
+    holder = wait.attempt.worker if wait.was_prefetched else ""
+    return kinds.BehindLaterTasks(_summary(facts, wait, group), len(later), holder)

@@ -13,6 +13,7 @@ from labkit.results import circumstances, failure_causes, scaling_causes, timing
 from labkit.results.chance import clear_lead, is_random, may_be_chance
 from labkit.results.circumstances import Audience, names
 from labkit.results.doubts import Doubt, time_without_broker
+from labkit.results.finding import Finding
 from labkit.results.measures import DUPLICATES, TOTAL_TIME, WORKER_SECONDS, Count, Measure, largest_cost
 from labkit.results.phrases import SIMULATED, capitalized, quoted
 from labkit.results.scaling import NO_PROGRESS
@@ -78,9 +79,13 @@ def _findings(verdict: Verdict) -> Iterator[str]:
         yield f"{outage}. {next(outcomes)}"
     yield from outcomes
     yield _cheaper_rival(verdict)
-    yield from map(scaling_causes.of_scaling, verdict.results)
+    yield from map(_worded, map(scaling_causes.of_scaling, verdict.results))
     if not outage:
-        yield from map(scaling_causes.of_missing_counts, verdict.results)
+        yield from map(_worded, map(scaling_causes.of_missing_counts, verdict.results))
+
+
+def _worded(cause: Finding | None) -> str:
+    return cause.text() if cause else ""
 
 
 def _outcomes(verdict: Verdict) -> Iterator[str]:
@@ -89,7 +94,7 @@ def _outcomes(verdict: Verdict) -> Iterator[str]:
         return
     if verdict.incomplete:
         yield from _losses(verdict)
-        yield failure_causes.of_missing_tasks(verdict.incomplete)
+        yield _worded(failure_causes.of_missing_tasks(verdict.incomplete))
     if any(result.done_twice for result in verdict.results):
         yield from _with_duplicates(verdict)
     else:
@@ -186,7 +191,7 @@ def _with_duplicates(verdict: Verdict) -> Iterator[str]:
         if is_alike
         else _clauses(results, DUPLICATES.clause)
     )
-    details = [capitalized(counts), failure_causes.of_duplicates(results[0])]
+    details = [capitalized(counts), _worded(failure_causes.of_duplicates(results[0]))]
     ranking = list(_ranking(verdict))
     gap = _large_gap(verdict)
     if gap is None:
@@ -347,7 +352,7 @@ def _tie(verdict: Verdict) -> Iterator[str]:
         yield f"{_all_alike(TOTAL_TIME, verdict.complete, 'They')} overall"
     # Strategies that didn't run as labeled may tie only because they ran alike.
     if not verdict.incomplete and not circumstances.label_caveats(verdict.results):
-        yield timing_causes.of_tie(verdict.baseline_first(verdict.complete))
+        yield _worded(timing_causes.of_tie(verdict.baseline_first(verdict.complete)))
 
 
 def _doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
@@ -411,8 +416,8 @@ def _cause(verdict: Verdict, measure: Measure, better: Result, worse: Result) ->
     if verdict.incomplete or measure is DUPLICATES:
         return ""
     if isinstance(measure, Count):
-        return failure_causes.of_disorder(worse)
-    return timing_causes.of_difference(measure, better, worse)
+        return _worded(failure_causes.of_disorder(worse))
+    return _worded(timing_causes.of_difference(measure, better, worse))
 
 
 def _others(verdict: Verdict, measure: Measure, best: Result, named: Sequence[Result]) -> str:

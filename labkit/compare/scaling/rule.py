@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import math
 from collections import deque
 
 from labkit.compare.scaling.strategy import Autoscale
-
-QUOTIENT_DIGITS = 9  # without rounding, 21 messages at a target of 0.7 would need 31 workers
+from labkit.results.scaling import ScalerSettings
 
 
 class ScalingRule:
@@ -16,16 +14,15 @@ class ScalingRule:
     def __init__(self, strategy: Autoscale) -> None:
         self.size = strategy.min_workers
         self._strategy = strategy
+        self._settings = ScalerSettings(
+            strategy.min_workers, strategy.max_workers, strategy.target, strategy.metric == "ready"
+        )
         self._wishes: deque[tuple[float, int]] = deque()  # the time and the number; later ones are smaller
 
     def observe(self, time: float, ready: int, unacknowledged: int) -> None:
         """Take the API's counts into account."""
-        strategy = self._strategy
-        messages = ready if strategy.metric == "ready" else ready + unacknowledged
-        wanted = math.ceil(round(messages / strategy.target, QUOTIENT_DIGITS))
-        # However large the target is, a message needs a worker.
-        wanted = max(wanted, min(messages, 1), strategy.min_workers)
-        self._wish(time, min(wanted, strategy.max_workers))
+        messages = ready if self._settings.counts_only_ready else ready + unacknowledged
+        self._wish(time, self._settings.wanted(messages))
 
     def hold(self, time: float) -> None:
         """Keep the size because the API has no counts, and start the cooldown over."""
