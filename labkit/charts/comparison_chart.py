@@ -37,14 +37,15 @@ from labkit.charts.comparison_frame import (
 from labkit.charts.strategy_lines import run_colors
 from labkit.charts.target import Surface, Target, render
 from labkit.charts.text_metrics import SMALL, fit, shorten, width_of
-from labkit.charts.waits_text import strategies_text
 from labkit.errors import UsageError
 from labkit.results import verdict_text
+from labkit.results.answer import close_rivals
 from labkit.results.chance import is_random
-from labkit.results.circumstances import close_rivals, names
+from labkit.results.circumstances import names, scaler_warning
 from labkit.results.comparison import Comparison
 from labkit.results.measures import WORKER_SECONDS
 from labkit.results.phrases import quoted
+from labkit.results.ranking_text import close_call_text
 from labkit.results.strategy_result import TIMING_ERROR, Result
 from labkit.results.verdict import Verdict
 
@@ -113,39 +114,19 @@ def _draw(results: Comparison, ideals: list[float | None], target: Target) -> Su
     if not any(result.makespan or result.lost or result.stranded for result in results):
         return nothing_to_compare(target)
     columns = columns_of(results.verdict, ideals)
-    verdict = verdict_text.text(results.verdict, "reader")
+    verdict = verdict_text.text(results.verdict)
     sentence = f"{verdict} {describe_columns(results, columns)}"
     headline = verdict_text.title(results.verdict)
-    close_call = _close_call(results.verdict)
+    close_call = close_call_text(results.verdict)
     chart = framed(results, close_call or headline, sentence, FROM_WORKERS, target)
     if close_call and not chart.compact:
         chart.footnote(f"{headline}.", INK)
     _note_chance(chart, results.verdict)
+    if warning := scaler_warning(results.verdict):
+        one_line_footnote(chart, f"{warning}.", "The lead may not hold in another run.", INK)
     _note_cost(chart, results.verdict)
     baseline = results.baseline if len(results) > 1 else None
     return draw_columns(chart, results, columns, _winners(results.verdict), baseline)
-
-
-def _close_call(verdict: Verdict) -> str:
-    """Return a title for leaders that timing errors make impossible to rank, if they all clearly beat a strategy."""
-    doubt = verdict.doubt
-    if doubt is None or doubt.measure is None or doubt.reason not in ("busy", "speed-up"):
-        return ""
-    # Anything else that the verdict's headline has to say is more important.
-    if verdict.incomplete or any(_is_troubled(result) for result in verdict.results):
-        return ""
-    measure = doubt.measure
-    worst = max(verdict.complete, key=measure.value)
-    if not all(measure.beats(leader, worst) for leader in doubt.results):
-        return ""
-    limit = measure.text(max(doubt.results, key=measure.value))
-    leaders = strategies_text(doubt.results, len(verdict.results))
-    return f"{leaders} kept {measure.noun} within {limit}, versus {measure.text(worst)} with {quoted(worst.name)}"
-
-
-def _is_troubled(result: Result) -> bool:
-    conditions = result.facts.conditions
-    return bool(result.done_twice or result.facts.lost_broker or conditions.caveats or conditions.command)
 
 
 def _winners(verdict: Verdict) -> Stars:

@@ -12,7 +12,7 @@ from labkit.charts.chart import Style
 from labkit.charts.chart_input import value_range
 from labkit.charts.colours import FAINT, NEUTRAL, PALE, PAPER, SHADE, TROUBLE
 from labkit.ledger.evidence import Evidence
-from labkit.results.chance import clear_lead, is_random
+from labkit.results.answer import answer_of
 from labkit.results.cost import scaler_interruptions
 from labkit.results.focus import Group
 from labkit.results.measures import (
@@ -24,9 +24,11 @@ from labkit.results.measures import (
     WORKER_SECONDS,
     Count,
     Measure,
+    compares_waits,
     task_measure,
 )
 from labkit.results.strategy_result import Result
+from labkit.results.unseen_work import is_unseen
 from labkit.results.verdict import Verdict
 
 # A bar takes its strategy's color in place of NEUTRAL, and a tint of that color in place of PALE.
@@ -98,7 +100,7 @@ def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]
     room = MAX_COLUMNS - len(costs) - len(trouble)
     reassurance = _reassuring_columns(verdict)
     measured = _measure_columns(verdict, ideals, room)
-    if headline := _headline_measure(verdict):
+    if headline := answer_of(verdict).measure:
         measured.sort(key=lambda column: not column.shows(headline))
     details = [*reassurance, *_detail_columns(verdict)]
     # A headline may say that nothing was lost.
@@ -163,27 +165,9 @@ def _detail_columns(verdict: Verdict) -> list[Column]:
     return [_busy(results)]
 
 
-def _headline_measure(verdict: Verdict) -> Measure | None:
-    """Return the measure that the verdict names first when it ranks the strategies, or None if it names none."""
-    if verdict.doubt is not None:
-        return verdict.doubt.measure
-    ranked = verdict.baseline_first(verdict.complete)
-    if verdict.trade_off is not None:
-        leader, _, gain, _ = verdict.trade_off
-        lead = verdict.advantage(leader, ranked[0]) if gain.breaks_ties else None
-        return lead if lead and not lead.breaks_ties else gain
-    losers = [result for result in ranked if not result.is_among(verdict.winners)]
-    for loser, winner in product(losers, verdict.baseline_first(verdict.winners)):
-        if measure := verdict.advantage(winner, loser):
-            clear = clear_lead(winner, loser, verdict.measures) if is_random([winner, loser]) else None
-            return clear or measure
-    # If tasks arrive over time, their waits say more about a tie than the total time does.
-    return next((measure for measure in verdict.measures if measure not in (DUPLICATES, TOTAL_TIME)), None)
-
-
 def _decisive_measures(verdict: Verdict) -> list[Measure | None]:
     """Return the measures that the verdict rests on, or that its doubt is about."""
-    measures = [_headline_measure(verdict)]
+    measures = [answer_of(verdict).measure]
     if verdict.trade_off is not None:
         return [*measures, verdict.trade_off.gain, verdict.trade_off.cost]
     pairs = product(verdict.winners, verdict.complete)
@@ -206,7 +190,7 @@ def _without_value(measure: Measure, result: Result) -> ColumnEntry | None:
     ):
         label = UNKNOWN if result.facts.counts.handed_over == result.missing else "incomplete"
         return ColumnEntry(label, alarm=True, never_finished=True)
-    if measure.quantity == "wait" and not result.facts.waits_are_known:
+    if is_unseen(result) or (measure.quantity == "wait" and not result.facts.waits_are_known):
         return ColumnEntry(UNKNOWN)
     return None
 
@@ -239,7 +223,7 @@ def _cost(verdict: Verdict) -> Column:
 def _group_columns(verdict: Verdict, room: int) -> list[Column]:
     """Return the times of the favored group, and a second column if there is ``room`` for two."""
     favored, others = verdict.groups
-    if all(result.facts.waits_are_known for result in verdict.complete):
+    if compares_waits(verdict.results):
         columns = [_percentiles(verdict, favored, "wait"), _percentiles(verdict, others, "wait")]
     else:
         columns = [_percentiles(verdict, favored, "finish"), _percentiles(verdict, favored, "wait")]

@@ -102,8 +102,8 @@ def note_caveats(chart: Chart, results: Sequence[Result]) -> None:
     caveats = " ".join(label_caveats(results))
     if not caveats:
         return
-    if not chart.sentence.startswith(caveats):
-        chart.sentence = f"{caveats} {chart.sentence}"
+    unsaid = [caveat for caveat in label_caveats(results) if caveat not in chart.sentence]
+    chart.sentence = " ".join([*unsaid, chart.sentence])
     if chart.compact or len(fit(caveats, chart.width - FOOTNOTE_MARGIN)) > MAX_CAVEAT_LINES:
         caveats = f"{label_warning(results)} The verdict says why."
     chart.footnote(caveats, ALARM)

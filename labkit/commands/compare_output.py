@@ -37,12 +37,12 @@ def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:
 
 def print_results(comparison: Comparison, *, details: bool = False) -> None:
     """Print the verdict and its key rows; with ``details``, the whole table and the meaning of each row."""
-    from labkit.results.comparison_summary import summary
+    from labkit.results.comparison_layout import summary
 
     width = shutil.get_terminal_size().columns
     if not details:
-        say(f"\n{summary(comparison, width)}")
-        say_wrapped("Add --details to see every measure and what it means.")
+        hint = "Add --details to see every measure and what it means."
+        say(f"\n{summary(comparison.verdict, width, hint)}")
         return
     say(f"\n{comparison.table(width)}")
     say("\nWhat the rows mean:")

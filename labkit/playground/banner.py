@@ -14,7 +14,7 @@ from labkit.results import verdict_text
 from labkit.results.circumstances import about_text
 
 OWN_QUESTION = "Which strategy handles this workload best?"
-SETUP_ARGUMENTS = {"workers", "speeds", "latency", "faults"}
+SETUP_ARGUMENTS = {"workers", "speeds", "latency", "faults", "focus"}
 
 
 class Banner(NamedTuple):
@@ -71,12 +71,12 @@ def for_results(playground: Playground) -> Banner:
 
 
 def verdict_details(results: Comparison) -> str:
-    """Return the verdict without its headline, and with advice that a user of the page can follow."""
-    return verdict_text.text(results.verdict, "playground").removeprefix(f"{results.headline}.").lstrip()
+    """Return the verdict without its headline."""
+    return verdict_text.details(results.verdict)
 
 
 def _question(workload: str, settings: Settings | None) -> str:
-    """Return a scenario's question, unless it may be about workers, latency or faults that have been changed."""
+    """Return a scenario's question, unless it may be about workers, latency, faults or a goal that has been changed."""
     scenario = SCENARIOS.get(workload)
     if scenario is None:
         return OWN_QUESTION

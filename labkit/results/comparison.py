@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import csv
-import html
-import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -14,20 +12,22 @@ from typing import TYPE_CHECKING, Any, Literal
 from labkit.base import checks
 from labkit.base.frames import TEXT, data_frame, stacked
 from labkit.base.words import called, csv_text, numbered_twins, plural, some
-from labkit.results import comparison_folder, comparison_records, comparison_table, task_frames, verdict_text
-from labkit.results.circumstances import about_text, label_caveats
-from labkit.results.phrases import one_line
+from labkit.results import (
+    comparison_folder,
+    comparison_layout,
+    comparison_records,
+    comparison_table,
+    task_frames,
+    verdict_text,
+)
+from labkit.results.circumstances import about_text
+from labkit.results.comparison_layout import WIDTH
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result as Result
-from labkit.results.table_text import html_table, text_table
 from labkit.results.verdict import Verdict
 
 if TYPE_CHECKING:
     from pandas import DataFrame
-
-WIDTH = 80  # characters of a table in a terminal; further strategies get another table below it
-MIN_TEXT_WIDTH = 20  # characters of the verdict in a line
-NAME_WIDTH = 13  # characters of a strategy's name in a line; four strategies then fit a terminal
 
 
 @dataclass(frozen=True)
@@ -35,8 +35,9 @@ class Comparison:
     """The results of running several strategies on the same workload.
 
     ``Lab.compare`` returns one. Iterate over it to get each strategy's ``Result``, or look a result up by index or by
-    the strategy's name. Printing a comparison, or displaying it in a notebook, shows the verdict and a table. The
-    manual's page on verdicts defines the measures and the rules for winners, trade-offs and ties.
+    the strategy's name. Printing a comparison, or displaying it in a notebook, shows the verdict and the measures that
+    decide or differ, and ``table()`` has them all. The manual's page on verdicts defines the measures and the rules for
+    winners, trade-offs and ties.
 
     Attributes:
         results: One result per strategy, in the order in which the strategies were given.
@@ -129,10 +130,10 @@ class Comparison:
 
     @property
     def text(self) -> str:
-        """The full verdict, including the headline, its cause, the baseline, the goal, and any faults and caveats.
+        """The verdict: the answer, its cause and its price, in at most 80 words unless the warnings alone need more.
 
         If the baseline wins or doesn't finish every task, the next strategy stands in for it. A cause is given only if
-        it accounts for more than half of the difference. All workers losing their connections counts as a fault.
+        it accounts for more than half of the difference. A warning that the result can't be trusted is never left out.
         """
         return verdict_text.text(self.verdict)
 
@@ -163,42 +164,26 @@ class Comparison:
         raise KeyError(f"There is no strategy named {which!r}. This comparison has {names or 'none'}.")
 
     def table(self, width: int = WIDTH) -> str:
-        """Return the headline, the rest of the verdict, and the table as plain text.
+        """Return the verdict, every row of the table, and any notes on how the comparison ran, as plain text.
 
         Args:
             width: The maximum width of a line, in characters. Strategies that don't fit continue in another table
                 below the first. Every table has at least one strategy, even if that makes it wider.
         """
-        return plain_text(self, self.text, self.rows, width)
+        return comparison_layout.full_text(self.verdict, width)
 
     def __str__(self) -> str:
-        return self.table()
+        return comparison_layout.summary(self.verdict)
 
     def __repr__(self) -> str:
         names = some([repr(called(result.name)) for result in self.results], 3) if self.results else "nothing"
-        return f"<Comparison of {names}{', simulated' * self.simulated}>"
+        return f"<Comparison of {names}{', simulated' if self.simulated else ''}>"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
         printer.text(repr(self) if printer.stack[:-1] else str(self))
 
     def _repr_html_(self) -> str:
-        rows = [[f"<b>{html.escape(row.heading)}</b>", *map(html.escape, row.texts)] for row in self.rows]
-        cell = "padding:.2em .6em; vertical-align:bottom; white-space:nowrap; text-align:"
-        heads, css = [_corner(self), *(one.name for one in self.results)], (f"{cell}left", f"{cell}right")
-        table = html_table(rows, heads, css="font-size:1em; margin:.3em 0", cell_css=css)
-        meanings = "".join(
-            f"<div><b>{html.escape(head)}</b>: {html.escape(text)}</div>"
-            for head, text in self.meanings.items()
-        )
-        verdict = (
-            f'<div style="margin:.3em 0; font-size:1.3em; line-height:1.35">{html.escape(self.text)}</div>'
-        )
-        content = verdict + table if label_caveats(self.results) else table + verdict
-        return (
-            f'<div style="overflow-x:auto; font-size:1.05em">{content}'
-            '<details><summary style="cursor:pointer; opacity:.8">What the rows mean</summary>'
-            f"{meanings}</details></div>"
-        )
+        return comparison_layout.as_html(self.verdict)
 
     def to_dataframe(self, per: Literal["strategy", "task", "delivery"] = "strategy") -> DataFrame:
         """Return a pandas DataFrame with one row per strategy, and the columns of ``comparison.csv``.
@@ -247,37 +232,7 @@ class Comparison:
         return path
 
 
-def plain_text(comparison: Comparison, verdict: str, rows: Sequence[comparison_table.Row], width: int) -> str:
-    """Return the headline, the rest of this ``verdict``, and a table of these rows, ``width`` characters wide."""
-    headline = f"{comparison.headline}."
-    paragraphs = [headline, verdict.removeprefix(headline).strip()]
-    wrapper = textwrap.TextWrapper(max(width, MIN_TEXT_WIDTH), break_on_hyphens=False)
-    heads = [_corner(comparison), *(row.heading for row in rows)]
-    tables: list[str] = []
-    columns: list[list[str]] = []  # of the last table
-    for position, result in enumerate(comparison):
-        name = "\n".join(textwrap.wrap(one_line(result.name), NAME_WIDTH, break_on_hyphens=False))
-        columns.append([name, *(row.texts[position] for row in rows)])
-        table = _table([heads, *columns])
-        if len(columns) > 1 and max(map(len, table.splitlines())) > width:
-            columns = columns[-1:]
-            tables.append(_table([heads, *columns]))
-        else:
-            tables[-1:] = [table]
-    return "\n\n".join([*map(wrapper.fill, filter(None, paragraphs)), *tables])
-
-
-def _corner(comparison: Comparison) -> str:
-    return "Strategy (simulated)" if comparison.simulated else "Strategy"
-
-
 def _csv_cell(value: float | str | None) -> float | str:
     if value is None:
         return ""
     return csv_text(value) if isinstance(value, str) else round(value, 6)
-
-
-def _table(columns: list[list[str]]) -> str:
-    """Return the table as text, the first row as its head."""
-    heads, *rows = zip(*columns, strict=True)
-    return text_table(rows, heads, align=["left", *["right"] * (len(columns) - 1)])

@@ -1,59 +1,66 @@
-"""Summarize a comparison: its verdict with every caveat, and only the rows that the verdict relies on."""
+"""Choose the rows of a comparison's summary: the measures that decide it, and those on which the strategies differ."""
 
 from __future__ import annotations
 
 from itertools import product
 
-from labkit.results import circumstances
-from labkit.results.comparison import Comparison, plain_text
-from labkit.results.comparison_table import Row, other_differences
-from labkit.results.measures import TOTAL_TIME, WORKER_SECONDS, largest_cost
+from labkit.results.answer import answer_of
+from labkit.results.comparison_table import Row, other_differences, rows
+from labkit.results.measures import TOTAL_TIME, WORKER_SECONDS, Measure, group_measure, largest_cost
 from labkit.results.verdict import Verdict
 
-# Rows that are shown unless they are zero for every strategy. The last two exist only if the teams differ.
-NOTABLE_ROWS = ("Lost", "Dropped", "Stranded", "Unknown", "Done twice", "Out of order", "Workers", "Slots")
-# The beginnings of the sentences that only repeat what was asked for. A goal that the lab assumed is a caveat.
-SETTINGS = ("The baseline is ", "The goal is ")
+# Shown unless they are zero for every strategy
+HARM_ROWS = ("Lost", "Stranded", "Unknown", "Done twice")
+# Shown if they differ, as long as there is room
+TEAM_ROWS = ("Workers", "Slots")
+SAME_TEAM_ROWS = ("Slots", "Over the ideal", "Tasks per worker")
+SCALER_ROWS = ("Peak workers", "Interrupted")
 
 
-def explanation(comparison: Comparison) -> str:
-    """Return the verdict's text after its headline, without the sentences that repeat the settings."""
-    text = comparison.text.removeprefix(f"{comparison.headline}.")
-    if any(result.total for result in comparison):
-        for sentence in circumstances.sentences(comparison.verdict, "programmer"):
-            if sentence.startswith(SETTINGS):
-                text = text.replace(f" {sentence}", "")
-    return text.strip()
+def key_rows(verdict: Verdict) -> list[Row]:
+    """Return the rows of the summary, the most important one first."""
+    table = {row.heading: row for row in rows(verdict)}
+    harm = [heading for heading in HARM_ROWS if heading in table and set(table[heading].texts) != {"0"}]
+    deciding = [measure.heading for measure in _deciding_measures(verdict)]
+    optional = [measure.heading for measure in _other_measures(verdict)]
+    if any(result.facts.scaling is not None for result in verdict.results):
+        optional += SCALER_ROWS
+    optional += TEAM_ROWS if verdict.teams_differ else SAME_TEAM_ROWS
+    differing = [heading for heading in optional if heading in table and _differs(table[heading])]
+    done = ["Done"] if verdict.incomplete or verdict.unseen else []
+    headings = dict.fromkeys([*harm, *deciding, *done, *differing])
+    return [table[heading] for heading in headings if heading in table]
 
 
-def summary(comparison: Comparison, width: int) -> str:
-    """Return the headline, its explanation and the key rows of the table, in lines of ``width`` characters."""
-    return plain_text(comparison, explanation(comparison), _key_rows(comparison), width)
-
-
-def _key_rows(comparison: Comparison) -> list[Row]:
-    """Return the rows that decide the comparison, the total time, and any rows that show harm."""
-    headings = _deciding_headings(comparison.verdict)
-    return [
-        row
-        for row in comparison.rows
-        if (row.heading in headings and any(value is not None for value in row.values))
-        or (row.heading in NOTABLE_ROWS and any(row.values))
-    ]
-
-
-def _deciding_headings(verdict: Verdict) -> set[str]:
-    timings = [measure for measure in verdict.measures if measure.quantity != "count"]
-    measures = [verdict.deciding, TOTAL_TIME, *timings, *other_differences(verdict)]
+def _deciding_measures(verdict: Verdict) -> list[Measure]:
+    """Return the measures that the verdict rests on, the total time and, if the teams differ, the cost."""
+    answer = answer_of(verdict)
+    measures = [answer.measure, verdict.deciding]
+    if answer.decider is not None:
+        measures.append(answer.decider.measure)
     if verdict.trade_off is not None:
         measures += [verdict.trade_off.gain, verdict.trade_off.cost]
-    if verdict.doubt is not None:
-        measures.append(verdict.doubt.measure)
+    measures.append(TOTAL_TIME)
     if verdict.teams_differ:
         measures.append(WORKER_SECONDS)
-    for winner, other in product(verdict.winners, verdict.complete):
-        measures += [verdict.advantage(winner, other), largest_cost(winner, other, verdict.groups)]
-    headings = {measure.heading for measure in measures if measure is not None}
-    if any(result.facts.scaling is not None for result in verdict.results):
-        headings |= {"Peak workers", "Interrupted"}
-    return headings | {"Done"} if verdict.incomplete else headings
+    return [measure for measure in measures if measure is not None]
+
+
+def _other_measures(verdict: Verdict) -> list[Measure]:
+    """Return the price of the answer, the measures on which other strategies lost, and those of other goals."""
+    measures: list[Measure | None] = []
+    if lead := answer_of(verdict).lead:
+        measures.append(largest_cost(lead.better, lead.worse, verdict.groups))
+    if verdict.scaler_and_fixed_team:
+        measures.append(group_measure("p95", verdict.results, verdict.groups[0] if verdict.groups else None))
+    pairs = list(product(verdict.winners, verdict.complete))
+    measures += [verdict.advantage(winner, other) for winner, other in pairs]
+    measures += verdict.measures
+    measures += other_differences(verdict)
+    measures += [largest_cost(winner, other, verdict.groups) for winner, other in pairs]
+    return [measure for measure in measures if measure is not None]
+
+
+def _differs(row: Row) -> bool:
+    """Return True if the strategies that have a value don't all show the same one."""
+    return len({text for text, value in zip(row.texts, row.values, strict=True) if value is not None}) > 1

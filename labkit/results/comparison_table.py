@@ -22,12 +22,16 @@ from labkit.results.measures import (
 )
 from labkit.results.phrases import time_range
 from labkit.results.strategy_result import Result
+from labkit.results.unseen_work import is_unseen
 from labkit.results.verdict import Verdict
 
 MISSING = "–"
+UNKNOWN = "unknown"
 MAX_CLASS_ROWS = 4  # with more classes, the table contrasts one class with all others
 MAX_WORKERS_LISTED = 5
 RATE_UNITS = {"second": ("s", 1), "minute": ("min", 60), "hour": ("h", 3600)}  # symbols and seconds
+# The rows that hold even for a command that acknowledges before its work
+SEEN_IN_ACKS = ("Done", "Stranded", "Unknown", "Workers", "Peak workers", "Tasks per worker", "Redelivered")
 OVERALL_WAITS = (task_measure("median", "wait"), task_measure("p95", "wait"))
 Column = Callable[[Result], float | None]
 
@@ -63,13 +67,18 @@ def rows(verdict: Verdict) -> list[Row]:
     """Return the rows that say something about these results, starting with what the comparison is about."""
     table = []
     for metric in _metrics(verdict):
-        values = tuple(metric.value(result) for result in verdict.results)
-        texts = tuple(
-            metric.missing if value is None else metric.text(result)
-            for result, value in zip(verdict.results, values, strict=True)
-        )
+        cells = [_cell(metric, result) for result in verdict.results]
+        texts = tuple(text for text, _ in cells)
+        values = tuple(value for _, value in cells)
         table.append(Row(metric.heading, metric.meaning, texts, values))
     return table
+
+
+def _cell(metric: _Metric, result: Result) -> tuple[str, float | None]:
+    if metric.heading not in SEEN_IN_ACKS and is_unseen(result):
+        return UNKNOWN, None
+    value = metric.value(result)
+    return metric.missing if value is None else metric.text(result), value
 
 
 def other_differences(verdict: Verdict) -> list[Measure]:
@@ -102,7 +111,7 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         lambda result: f"{result.done:,} of {result.total:,}",
         "tasks that were finished (or acknowledged, if the lab can't observe the worker directly)",
     )
-    yield _count("Lost", lambda result: result.lost)
+    yield _Metric("Lost", _known_losses, lambda result: f"{result.lost:,}", missing=UNKNOWN)
     if verdict.focus == "safety" or any(result.stranded for result in results):
         yield _count(
             "Stranded",
@@ -212,6 +221,11 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         partial(_throughput, unit),
         f"tasks finished per {unit}",
     )
+
+
+def _known_losses(result: Result) -> int | None:
+    """Return None instead of 0 if some tasks left their queue without the lab seeing what became of them."""
+    return None if result.facts.counts.handed_over and not result.lost else result.lost
 
 
 def _count(heading: str, count: Callable[[Result], int], meaning: str = "") -> _Metric:

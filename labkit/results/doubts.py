@@ -24,17 +24,18 @@ class Doubt(NamedTuple):
     - ``faults``: A fault spared a run in progress, or its timing differed by more than 0.5 s. Schedule the fault.
     - ``outage``: The workers lost the broker unexpectedly, or an outage held up one run for longer. Try again.
     - ``arrivals``: Only some strategies published their tasks in advance. Use ``publish_first`` for all or none.
+    - ``acks``: A command seems to acknowledge before its work, so the lab never saw it finish. Acknowledge afterward.
     - ``workloads``: The runs had different tasks or speed-ups. Compare runs of one workload.
 
     Attributes:
         reason: The runs had different ``"faults"``, ``"workloads"`` or ``"arrivals"``, so they aren't comparable; or
             their difference may be due to a ``"speed-up"``, a ``"busy"`` computer or ``"chance"``. An ``"outage"``
-            can have either effect.
+            can have either effect. Early ``"acks"`` leave fewer than two runs to rank.
         results: The results that the doubt is about.
         measure: The measure on which they can't be told apart, or None if the runs aren't comparable.
     """
 
-    reason: Literal["faults", "workloads", "arrivals", "speed-up", "busy", "chance", "outage"]
+    reason: Literal["faults", "workloads", "arrivals", "speed-up", "busy", "chance", "outage", "acks"]
     results: Sequence[Result]
     measure: Measure | None = None
 

@@ -13,12 +13,16 @@ from labkit.results.measures import (
     DUPLICATES,
     TOTAL_TIME,
     WORKER_SECONDS,
+    Count,
     Measure,
     group_measure,
     measures_of,
     tie_breakers_of,
 )
 from labkit.results.strategy_result import Result
+from labkit.results.unseen_work import is_unseen
+
+DWARFING_FACTOR = 10  # times as many seconds as the gain, from which the cost leads a trade-off
 
 
 class TradeOff(NamedTuple):
@@ -46,7 +50,7 @@ class Standing(NamedTuple):
         """Rank the results on this measure alone. If they aren't comparable, nobody leads."""
         if doubt := incomparability(results):
             return cls([], doubt)
-        complete = [result for result in results if result.complete and result.total]
+        complete = _rankable(results)
         leaders = sorted(measure.leaders(complete), key=measure.value)
         return cls(leaders, uncertainty(leaders, leaders, [measure]))
 
@@ -66,8 +70,9 @@ class Verdict:
         groups: For the focus "class" or "key", the two groups of tasks whose waits are compared.
         measures: The measures that decide the ranking, most important first.
         tie_breakers: The measures that decide between strategies that tie on all of ``measures``.
-        complete: The results that finished every task.
-        incomplete: The results that didn't.
+        complete: The results that are ranked, because they finished every task.
+        unseen: The results whose commands seem to acknowledge before the work, so that their times are unknown.
+        incomplete: The results that didn't finish every task.
         doubt: Why the lab can't tell which strategy is better, in which case nobody wins. Otherwise, it is None.
         unfair: True if the doubt is that the runs aren't comparable, for example because of different faults.
         winners: The winning results. A tie has several.
@@ -87,13 +92,16 @@ class Verdict:
         self.groups = groups_of(results, self.focus)
         self.measures = measures_of(results, self.focus, self.groups)
         self.tie_breakers = tie_breakers_of(results)
-        self.complete = [result for result in results if result.complete and result.total]
+        self.complete = _rankable(results)
+        self.unseen = [result for result in results if result.complete and is_unseen(result)]
         self.incomplete = [result for result in results if not result.complete]
         self.doubt: Doubt | None = incomparability(results)
         self.unfair = self.doubt is not None
         self.winners: list[Result] = []
         self.trade_off: TradeOff | None = None
-        if not self.unfair:
+        if not self.unfair and self.unseen and len(self.complete) < 2:
+            self.doubt = Doubt("acks", self.unseen)
+        elif not self.unfair:
             self._rank()
         self.shedding = self._shedding()
         if self.shedding is not None:
@@ -133,6 +141,15 @@ class Verdict:
                 return leader, cheapest
         return None
 
+    @property
+    def scaler_and_fixed_team(self) -> tuple[Result, Result] | None:
+        """The best result with a scaler and the best one without, or None unless both kinds are ranked."""
+        scaled = [result for result in self.complete if result.facts.scaling is not None]
+        fixed = [result for result in self.complete if result.facts.scaling is None]
+        if self.unfair or not scaled or not fixed:
+            return None
+        return self._best_of(scaled), self._best_of(fixed)
+
     def baseline_first(self, results: Sequence[Result]) -> list[Result]:
         """Return the results in their order, except that the baseline comes first."""
         return sorted(results, key=lambda result: result is not self.baseline)
@@ -140,6 +157,12 @@ class Verdict:
     def advantage(self, result: Result, other: Result) -> Measure | None:
         """Return the most important measure on which the result beats the other, or None if there is none."""
         return next((measure for measure in self.all_measures if measure.beats(result, other)), None)
+
+    def _best_of(self, results: list[Result]) -> Result:
+        """Return the result that leads on the most important measures, or the cheapest of several such results."""
+        for measure in self.measures:
+            results = measure.leaders(results)
+        return min(results, key=WORKER_SECONDS.value)
 
     def _shedding(self) -> TradeOff | None:
         """Return the trade-off if the only missing tasks were dropped by design, and that shortened the waits."""
@@ -196,7 +219,7 @@ class Verdict:
         # Ties aren't transitive, so the leaders may not differ from their rivals by enough to state a trade-off.
         for leader in [*leaders, *results]:
             if trade_off := self._trade_off_of(leader, measures, results):
-                return [], trade_off
+                return [], _larger_effect_first(trade_off)
         return leaders, None
 
     def _trade_off_of(
@@ -213,3 +236,17 @@ class Verdict:
                 if rivals:
                     return TradeOff(leader, gain.leaders(cost.leaders(rivals))[0], gain, cost)
         return None
+
+
+def _rankable(results: Sequence[Result]) -> list[Result]:
+    return [result for result in results if result.complete and result.total and not is_unseen(result)]
+
+
+def _larger_effect_first(trade_off: TradeOff) -> TradeOff:
+    """Return the trade-off from the rival's side if the time that it saves dwarfs the leader's gain."""
+    leader, rival, gain, cost = trade_off
+    if isinstance(gain, Count) or isinstance(cost, Count):
+        return trade_off
+    gained = gain.value(rival) - gain.value(leader)
+    paid = cost.value(leader) - cost.value(rival)
+    return TradeOff(rival, leader, cost, gain) if paid >= DWARFING_FACTOR * gained else trade_off

@@ -11,7 +11,6 @@ from support.accessibility import violations
 
 from labkit import tasks
 from labkit.compare import SCENARIOS, STRATEGIES, RaceObserver, Strategy
-from labkit.results import verdict_text
 from labkit.site.playground import record, write_scenario
 from labkit.site.playground.recording import other_strategies
 from labkit.site.website import build_pages
@@ -129,7 +128,7 @@ def test_the_race_the_verdict_and_the_numbers_are_those_of_the_picked_strategies
     verdict(page).wait_for(timeout=PATIENCE)
 
     comparison = recording.comparison(picked)
-    assert verdict(page).text_content() == verdict_text.text(comparison.verdict, "reader")
+    assert verdict(page).text_content() == comparison.text
     assert "focus argument" not in verdict(page).text_content()
     pictures = page.locator(".pg-race").inner_text()
     assert [strategy for strategy in recording.results if strategy.label in pictures] == picked
@@ -250,4 +249,4 @@ def test_without_javascript_each_verdict_is_text(website, browser, recording):
         for scenario in (TINY, SECOND):
             text = page.locator(f"#{scenario.name}").inner_text()
             assert scenario.title in text
-            assert verdict_text.text(recording.comparison(scenario.strategies).verdict, "reader") in text
+            assert recording.comparison(scenario.strategies).text in text

@@ -75,7 +75,7 @@ def write_scenario(recording: Recording, recordings: Path) -> None:
         "question": scenario.question,
         "description": scenario.description,
         "strategies": [strategy.label for strategy in scenario.strategies],
-        "verdict": verdict_text.text(recording.comparison(scenario.strategies).verdict, "reader"),
+        "verdict": recording.comparison(scenario.strategies).text,
         "recorded": recording.origin,
     }
     # Written last, because the page lists only the scenarios that have a summary.
@@ -86,7 +86,7 @@ def _outcome(recording: Recording, strategies: list[Strategy]) -> dict[str, str]
     """Return the HTML of everything that depends on the reader's choice of strategies."""
     comparison = recording.comparison(strategies)
     headline = f"{comparison.headline}."
-    details = verdict_text.text(comparison.verdict, "reader").removeprefix(headline)
+    details = verdict_text.details(comparison.verdict)
     if comparison.in_turn and len(comparison) > 1:
         details += " This page replays the runs side by side."
     winners = [result.name for result in comparison.winners]
