@@ -24,7 +24,8 @@ DROPPING_SETTINGS = ("message-ttl", "max-length", "max-length-bytes")
 class QueueSettings:
     """The settings that decide whether a queue keeps its messages.
 
-    ``drops_by`` is one of DROPPING_SETTINGS, or "". ``dead_end`` says why its dead letters reach no queue, or is "".
+    ``drops_by`` lists its DROPPING_SETTINGS, separated by spaces. ``dead_end`` says why its dead letters reach no
+    queue, or is "".
     """
 
     type: str = "classic"
@@ -62,9 +63,8 @@ class Routing:
         limit = queue.setting("delivery-limit")
         if isinstance(limit, int) and limit >= 0:
             settings = replace(settings, delivery_limit=int(limit))
-        for name in DROPPING_SETTINGS:
-            if queue.setting(name) is not None:
-                settings = replace(settings, drops_by=name)
+        if dropping := [name for name in DROPPING_SETTINGS if queue.setting(name) is not None]:
+            settings = replace(settings, drops_by=" ".join(dropping))
         self.queues[queue.name] = settings
 
     def add_task(self, task_id: str, queue: str, persistent: bool, priority: int | None = None) -> None:

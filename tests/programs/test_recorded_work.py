@@ -14,6 +14,8 @@ from labkit.errors import ProgramError, WaitTimeoutError
 from labkit.lab import completion
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.notices import NoticeKind
+from labkit.results.explanation.sentences import findings
+from labkit.results.explanation.surprise_findings import PrefetchWithAutoAck, SlowWorker
 from labkit.results.pace import difference_in_work
 from labkit.results.tally import Sightings, ending_of
 
@@ -252,7 +254,8 @@ def test_an_explanation_mentions_what_was_unusual(lab, start):
     publish(lab, ["send"] * 6)
     run = lab.finish(timeout=PATIENCE)
     assert run.makespan >= 1.2
-    assert "Ben was slow" in run.explain() and "`prefetch_count=3` had no effect" in run.explain()
+    assert [finding.worker for finding in findings(run.facts) if isinstance(finding, SlowWorker)] == ["Ben"]
+    assert PrefetchWithAutoAck(("Ada", "Ben"), 3) in findings(run.facts)
     assert Run.load(run.save("run.jsonl")).explain() == run.explain()
     assert not difference_in_work(run.facts, run.facts)
 
@@ -264,7 +267,7 @@ def test_a_worker_is_only_called_slow_if_it_needs_longer_for_the_same_tasks(lab,
     )
     run = lab.finish(timeout=PATIENCE)
     assert run.counts.done == 4
-    assert "slow" not in run.explain()
+    assert not any(isinstance(finding, SlowWorker) for finding in findings(run.facts))
 
 
 def test_a_worker_that_skips_a_task_that_is_done_has_not_repeated_it(lab, start):

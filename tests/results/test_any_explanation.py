@@ -42,7 +42,7 @@ def explained(seed):
 
 
 def without_surprises(explanation):
-    return [sentence for sentence in explanation.sentences if not re.search("no effect|was slow", sentence)]
+    return [sentence for sentence in explanation.sentences if not re.search("no effect|as long as", sentence)]
 
 
 @pytest.mark.slow

@@ -170,13 +170,13 @@ def given_up(truth, tasks, who):
 
 
 @claim(
-    r"TASKS (failed and )?went back to the queue COUNT[a-z ]*, exceeding [a-z ]+ (\d+), so RabbitMQ (\S+) WORD"
+    r"TASKS (WORD rejected and )?went back to the queue COUNT[a-z ]*, exceeding [a-z ]+ (\d+), so RabbitMQ (\S+) WORD"
 )
-def delivery_limit(truth, tasks, failed, count, limit, verb):
+def delivery_limit(truth, tasks, rejected, count, limit, verb):
     same_pairs(truth.log["limit"], tasks)
     assert {truth.returns[task] for task, _ in truth.log["limit"]} == {number(count)}
     assert int(limit) == truth.queue.delivery_limit and (verb == "dead-lettered") == truth.has_exchange
-    assert not failed or within_limit(truth, "returned") == truth.log["returned"]
+    assert not rejected or within_limit(truth, "returned") == truth.log["returned"]
 
 
 @claim("The queue wasn't durable, so the restart deleted it, along with TASKS")
@@ -253,11 +253,10 @@ def requeue(truth, who, tasks, count, finishers):
     succeeded(truth, pairs, finishers)
 
 
-@claim("The requeued messages? went back in front of TASKS, which WORD never delivered")
-def starvation(truth, tasks):
-    starved = [task for task in truth.ready if not truth.deliveries[task]]
-    assert any(truth.deliveries[task] > 1 for task, _ in truth.log["requeued"])
-    same(tasks, starved)
+@claim("RabbitMQ redelivered TASKS ahead of TASKS, which WORD never delivered")
+def starvation(truth, requeued, tasks):
+    same(requeued, [task for task, _ in truth.log["requeued"] if truth.deliveries[task] > 1])
+    same(tasks, [task for task in truth.ready if not truth.deliveries[task]])
 
 
 @claim(rf"WHO republished TASKS for another attempt(?: COUNT[a-z ]*)?{SUCCESS}")
@@ -268,7 +267,7 @@ def retry(truth, who, tasks, count, finishers):
     succeeded(truth, pairs, finishers)
 
 
-@claim("WHO WORD holding any messages at that point, so there was nothing to redeliver")
+@claim("WHO had no unacknowledged messages at that point, so there was nothing to redeliver")
 def harmless_exit(truth, who):
     same(who, workers_that(truth, lambda worker: worker.exit))
     assert not workers_that(truth, lambda worker: worker.exit and (worker.unacked or worker.current))
@@ -295,11 +294,13 @@ def all_full(truth, count, who):
 
 
 @claim(
-    "WHO (used `auto_ack=True`|acknowledged tasks before doing the work), but nothing was lost because [a-z ]+"
+    r"WHO (used `auto_ack=True` for|acknowledged) (\d+) tasks?[a-z ]* but finished WORD, so nothing was lost"
 )
-def lucky(truth, who, habit):
+def lucky(truth, who, habit, count):
     ack = "automatic" if "auto" in habit else "before"
-    same(who, workers_that(truth, lambda worker: worker.ack == ack and worker.received))
+    workers = workers_that(truth, lambda worker: worker.ack == ack and worker.received)
+    same(who, workers)
+    assert int(count) == sum(truth.workers[name].received for name in workers)
     assert "lost" not in truth.fates.values()
 
 
@@ -405,10 +406,10 @@ def ignored_prefetch(truth, count, who):
     same(who, [worker.name for worker in automatic if worker.prefetch == int(count)])
 
 
-@claim(r"WHO was slow, needing twice as long as (?:the next slowest worker|WHO) for the same work")
+@claim("WHO needed twice as long as NAME for tasks of the same cost")
 def slowest_worker(truth, who, rival):
     same(who, [worker.name for worker in truth.workers.values() if worker.speed == 0.5])
-    assert rival is None or len(truth.workers) == 2
+    assert truth.workers[rival].speed == 1
 
 
 @claim(r"With `prefetch_count=(\d+)`, each worker could hold (\d+) unacknowledged messages?")

@@ -1,19 +1,31 @@
-"""Say why tasks were still unacknowledged or waiting at the end, or why the lab can't tell what became of them."""
+"""Find out why tasks were still unacknowledged or waiting at the end, or why the lab can't tell their fate."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 
-from labkit.base.words import plural
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.routing import Subscription
+from labkit.ledger.worker_record import Delivery
 from labkit.results.explanation.departures import deliveries_of, departures_of
 from labkit.results.explanation.disturbances import notable_departures
-from labkit.results.explanation.trails import Trail, receivers, trails_of
-from labkit.results.explanation.wording import names, pronouns, queue_names
+from labkit.results.explanation.leftover_findings import (
+    EarlyAck,
+    HandedOver,
+    HastyAcks,
+    HeldBack,
+    Incomplete,
+    LuckyAcks,
+    NoConsumer,
+    StillHeld,
+    Unidentified,
+    WaitingElsewhere,
+)
+from labkit.results.explanation.trails import Trail, receivers, trails_behind, trails_of
 from labkit.results.facts import RunFacts
+from labkit.results.finding import Finding
 from labkit.results.run_history import history_of
 
 
@@ -21,25 +33,22 @@ def _with_outcome(facts: RunFacts, outcome: Outcome) -> list[Trail]:
     return [trail for trail in facts.once(trails_of) if trail.outcome is outcome]
 
 
-def missing_acks(facts: RunFacts) -> Iterator[str]:
-    """Yield a sentence about the messages that workers still held at the end."""
+def missing_acks(facts: RunFacts) -> Iterator[StillHeld]:
+    """Yield a finding if workers still held messages at the end."""
     held = [trail.deliveries[-1] for trail in _with_outcome(facts, Outcome.IN_FLIGHT)]
     held = [delivery for delivery in held if not delivery.acked_early]
-    if not held:
-        return
-    workers = receivers(facts, held)
-    yield (
-        f"{names(workers)} still held {plural(len(held), 'message')} at the end, because RabbitMQ keeps waiting for an"
-        " ack until the worker disconnects or any applicable consumer timeout expires"
-    )
+    if held:
+        yield StillHeld(tuple(receivers(facts, held)), len(held))
 
 
 def _consumed_queues(facts: RunFacts) -> set[str]:
-    """Return the queues of the workers, or none if that isn't known for all of them."""
+    """Return the queues that the workers have used, or none if that isn't known for all of them."""
     subscriptions = facts.ledger.routing.subscriptions
-    if not subscriptions.keys() >= set(facts.workers):
+    if not facts.workers or not subscriptions.keys() >= set(facts.workers):
         return set()
-    return {queue for worker in facts.workers for queue in subscriptions[worker].queues}
+    # A worker's subscription doesn't include the queues that it has left.
+    earlier = {trail.queue for trail in facts.once(trails_of) if trail.deliveries and trail.queue}
+    return earlier.union(*(subscriptions[worker].queues for worker in facts.workers))
 
 
 def is_elsewhere(facts: RunFacts, trail: Trail) -> bool:
@@ -48,18 +57,16 @@ def is_elsewhere(facts: RunFacts, trail: Trail) -> bool:
     return bool(consumed and trail.queue and not trail.deliveries) and trail.queue not in consumed
 
 
-def other_queues(facts: RunFacts) -> Iterator[str]:
-    """Yield a sentence about the tasks that were waiting in a different queue than the workers'."""
+def other_queues(facts: RunFacts) -> Iterator[WaitingElsewhere]:
+    """Yield a finding if tasks were waiting in a different queue than the workers'."""
     if waiting := [trail for trail in _with_outcome(facts, Outcome.WAITING) if is_elsewhere(facts, trail)]:
-        queues = queue_names(trail.queue for trail in waiting)
-        yield (
-            f"{plural(len(waiting), 'task is', 'tasks are')} waiting in {queues}, but"
-            f" {names(facts.workers)} subscribed to {queue_names(facts.once(_consumed_queues))}"
-        )
+        queues = sorted({trail.queue for trail in waiting if trail.queue})
+        consumed = sorted(facts.once(_consumed_queues))
+        yield WaitingElsewhere(len(waiting), tuple(queues), tuple(facts.workers), tuple(consumed))
 
 
-def backlog(facts: RunFacts) -> Iterator[str]:
-    """Yield a sentence about the tasks that were still in the workers' queues at the end."""
+def backlog(facts: RunFacts) -> Iterator[Finding]:
+    """Yield why tasks were still in the workers' queues at the end, if the record shows it."""
     waiting = [trail for trail in _with_outcome(facts, Outcome.WAITING) if not is_elsewhere(facts, trail)]
     if not waiting or any(action.what is Action.END_LOOP for action in facts.ledger.actions):
         return
@@ -76,18 +83,10 @@ def backlog(facts: RunFacts) -> Iterator[str]:
         for worker in consumers
         if facts.records[worker].state == "connected" or worker in stopped_by_cleanup
     ]
-    tasks = "the waiting task" if len(waiting) == 1 else f"the {len(waiting):,} waiting tasks"
-    if not facts.workers and facts.records:
-        yield f"{names(facts.records)} had already disconnected, so RabbitMQ kept {tasks}"
-    elif not consumers:
-        # With a single queue, its name would add nothing.
-        is_ambiguous = len(facts.ledger.routing.queues) > 1 and None not in queues
-        queue = queue_names(queues, "or") if is_ambiguous else "the queue"
-        yield f"No worker subscribed to {queue}, so RabbitMQ kept {tasks}"
-    elif not present:
-        yield f"No worker was left to receive {tasks}"
+    if not present:
+        yield NoConsumer(len(waiting), had_workers=bool(facts.records))
     elif _are_all_full(facts, present, queues):
-        yield f"RabbitMQ held back {tasks} because {names(present)} had reached the prefetch limit"
+        yield HeldBack(len(waiting), tuple(present))
 
 
 def _are_all_full(facts: RunFacts, workers: list[str], queues: set[str | None]) -> bool:
@@ -111,48 +110,48 @@ def _is_full(subscription: Subscription, held: Counter[str | None], queues: set[
     return all(0 < subscription.prefetch_of(queue) <= held[queue] for queue in relevant)
 
 
-def unseen_work(facts: RunFacts) -> Iterator[str]:
-    """Yield sentences about workers whose acknowledgements say nothing about their work."""
-    handed_over = [delivery for delivery in facts.once(deliveries_of) if delivery.end == Kind.HANDED_OVER]
-    if handed_over:
-        workers = receivers(facts, handed_over)
+def caveats(facts: RunFacts) -> list[Finding]:
+    """Return the findings that limit what the rest of an explanation means, and so are never left out."""
+    findings: list[Finding] = [*_handed_over(facts), *_hasty_acks(facts)]
+    if facts.unidentified:
+        findings.append(Unidentified())
+    if facts.counts.problems:
+        findings.append(Incomplete(facts.counts.problems[0]))
+    return findings
+
+
+def _handed_over(facts: RunFacts) -> Iterator[HandedOver]:
+    deliveries = [delivery for delivery in facts.once(deliveries_of) if delivery.end == Kind.HANDED_OVER]
+    if deliveries:
+        workers = receivers(facts, deliveries)
         killed = {left.worker for left in notable_departures(facts) if left.action is Action.KILL}
-        doubt = "nothing shows whether the work was done"
-        if gone := [worker for worker in workers if worker in killed]:
-            doubt = f"whatever {names(gone)} hadn't finished is lost, although the lab can't tell how much that was"
-        yield (
-            f"{names(workers)} used `auto_ack=True`, so RabbitMQ deleted each message as soon as it was delivered,"
-            f" and {doubt}"
-        )
-    # For tasks that take no time, an immediate acknowledgement is what a correct worker sends, too.
+        yield HandedOver(tuple(workers), len(deliveries), tuple(sorted(killed.intersection(workers))))
+
+
+def _hasty_acks(facts: RunFacts) -> Iterator[HastyAcks]:
     hasty = history_of(facts).early_acks
-    if not hasty or not all(task.cost for task in facts.tasks):
-        return
-    interrupted = hasty.keys() & {
-        left.worker for left in notable_departures(facts) if left.kind is Kind.CRASHED
-    }
-    risk = (
-        "the lab can't tell whether any work was lost"
-        if interrupted
-        else "an ack doesn't prove that the work was done"
-    )
-    yield f"{names(interrupted or hasty)} appeared to acknowledge tasks without working on them first, so {risk}"
+    # For tasks that take no time, an immediate acknowledgement is what a correct worker sends, too.
+    if hasty and all(task.cost for task in facts.tasks):
+        crashed = hasty.keys() & {
+            left.worker for left in notable_departures(facts) if left.kind is Kind.CRASHED
+        }
+        yield HastyAcks(tuple(sorted(crashed or hasty)), bool(crashed))
 
 
-def lucky_acks(facts: RunFacts) -> Iterator[str]:
-    """Yield a sentence if tasks were acknowledged before their work was done, but none was lost."""
+def lucky_acks(facts: RunFacts) -> Iterator[LuckyAcks]:
+    """Yield a finding if tasks were acknowledged before their work was done, but none was lost."""
     early = [delivery for delivery in facts.once(deliveries_of) if delivery.acked_early]
     if not early or facts.counts.lost or any(delivery.result != Kind.FINISHED for delivery in early):
         return
-    automatic = [delivery for delivery in early if delivery.mode.auto_ack]
-    workers = receivers(facts, automatic or early)
-    they = pronouns(workers[0]).they if len(workers) == 1 else "they"
-    if automatic:
-        habit = "used `auto_ack=True`"
-        tasks = f"every task {they} received"
-    else:
-        habit = "acknowledged tasks before doing the work"
-        if early[0].mode.probed:  # a callback may have done part of it
-            habit = "acknowledged tasks while the callback still had more to do"
-        tasks = f"every task {they} had acknowledged"
-    yield f"{names(workers)} {habit}, but nothing was lost because {they} finished {tasks}"
+    by_habit: defaultdict[EarlyAck, list[Delivery]] = defaultdict(list)
+    for delivery in early:
+        by_habit[_habit(delivery)].append(delivery)
+    how = next(habit for habit in EarlyAck if habit in by_habit)
+    deliveries = by_habit[how]
+    yield LuckyAcks(tuple(receivers(facts, deliveries)), len(trails_behind(facts, deliveries)), how)
+
+
+def _habit(delivery: Delivery) -> EarlyAck:
+    if delivery.mode.auto_ack:
+        return EarlyAck.AUTOMATIC
+    return EarlyAck.IN_CALLBACK if delivery.mode.probed else EarlyAck.BEFORE_WORK

@@ -12,7 +12,7 @@ from labkit.results.explanation import (
 )
 from labkit.results.explanation.disturbances import disturbances, missed_crashes
 from labkit.results.explanation.ending import ending
-from labkit.results.explanation.wording import as_plain_text, sentence_case
+from labkit.results.explanation.wording import sentence_case
 from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
 
@@ -36,7 +36,7 @@ _TROUBLES = (
 
 def explain(facts: RunFacts) -> list[str]:
     """Return the sentences of the explanation of a run; see ``Run.explain``."""
-    room = MAX_SENTENCES - len(facts.once(_causes)) - len(facts.once(_caveats))
+    room = MAX_SENTENCES - len(facts.once(_causes)) - len(facts.once(leftover_causes.caveats))
     sentences = [*_opening(facts, room), *map(_worded, findings(facts))]
     return [f"{sentence_case(sentence)}." for sentence in sentences]
 
@@ -46,7 +46,12 @@ def findings(facts: RunFacts) -> list[Finding | str]:
     causes = facts.once(_causes)
     if not any(dispatch_causes.LOWER_SPEED in _worded(cause) for cause in causes):
         causes = [*causes, *surprises.slow_worker(facts)]
-    return [*surprises.mistakes(facts), *causes, *surprises.oddities(facts), *facts.once(_caveats)]
+    return [
+        *surprises.mistakes(facts),
+        *causes,
+        *surprises.oddities(facts),
+        *facts.once(leftover_causes.caveats),
+    ]
 
 
 def _worded(finding: Finding | str) -> str:
@@ -63,20 +68,7 @@ def _causes(facts: RunFacts) -> list[Finding | str]:
         causes = remarks or [*redelivery_causes.harmless_departures(facts)]
         causes += [*dispatch_causes.dispatch(facts), *dispatch_causes.idleness(facts)]
     causes = [*scaler_causes.scaler(facts), *causes]
-    return causes[: max(0, MAX_SENTENCES - 1 - len(facts.once(_caveats)))]
-
-
-def _caveats(facts: RunFacts) -> list[Finding | str]:
-    """Return the findings that limit what the others mean, and so are never left out."""
-    caveats: list[Finding | str] = [*leftover_causes.unseen_work(facts)]
-    if facts.unidentified:
-        caveats.append(
-            "RabbitMQ reports only how many messages are left, so the lab can't tell which ones, and its tables and"
-            " pictures show the likeliest"
-        )
-    if problems := facts.counts.problems:
-        caveats.append(f"These numbers may be incomplete, because {as_plain_text(problems[0]).rstrip('.')}")
-    return caveats
+    return causes[: max(0, MAX_SENTENCES - 1 - len(facts.once(leftover_causes.caveats)))]
 
 
 def _opening(facts: RunFacts, room: int) -> list[str]:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from labkit.base.words import MAX_NAMED as MAX_NAMED
 from labkit.base.words import called, listed, natural, plural
 from labkit.results.phrases import MAX_NAME_LENGTH, one_line
 
+MAX_REASON_LENGTH = 90  # characters of the broker's reason for closing something
 _ORDINALS = ("first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth", "tenth")
 
 
@@ -51,26 +53,45 @@ def names(workers: Iterable[str]) -> str:
 def queue_names(queues: Iterable[str | None], conjunction: str = "and") -> str:
     """Return the names of queues as code, each once."""
     distinct = sorted({queue for queue in queues if queue})
-    if len(distinct) > MAX_NAMED:
-        distinct = distinct[:MAX_NAMED]
-        conjunction = f"{conjunction}, among others,"
-    return listed([f"`{called(as_plain_text(queue), MAX_NAME_LENGTH)}`" for queue in distinct], conjunction)
+    parts = [f"`{called(as_plain_text(queue), MAX_NAME_LENGTH)}`" for queue in distinct[:MAX_NAMED]]
+    if unnamed := len(distinct) - len(parts):
+        parts.append(f"{unnamed:,} more")
+    return listed(parts, conjunction)
 
 
+@dataclass(frozen=True)
 class TaskWords:
     """Some tasks, which read "task 3", "tasks 3 and 5" or "7 tasks", and the words that agree with them."""
 
-    def __init__(self, labels: Sequence[str], *, named: bool = True) -> None:
-        self._named = named
-        self._labels = labels
-        self.it = self.choose("it", "them")
-        self.they = self.choose("it", "they")
-        self.was = self.choose("was", "were")
-        self.messages = self.choose("message", "messages")
+    labels: Sequence[str]
+    named: bool = True
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "labels", tuple(self.labels))
 
     def choose(self, singular: str, several: str) -> str:
         """Return the form that suits the number of tasks."""
-        return singular if len(self._labels) == 1 else several
+        return singular if self.count == 1 else several
+
+    @property
+    def count(self) -> int:
+        return len(self.labels)
+
+    @property
+    def it(self) -> str:
+        return self.choose("it", "them")
+
+    @property
+    def they(self) -> str:
+        return self.choose("it", "they")
+
+    @property
+    def was(self) -> str:
+        return self.choose("was", "were")
+
+    @property
+    def messages(self) -> str:
+        return self.choose("message", "messages")
 
     @property
     def subject(self) -> str:
@@ -78,9 +99,9 @@ class TaskWords:
         return sentence_case(str(self))
 
     def __str__(self) -> str:
-        if not self._named or len(self._labels) > MAX_NAMED or len(set(self._labels)) < len(self._labels):
-            return plural(len(self._labels), "task")
-        return f"{self.choose('task', 'tasks')} {listed([as_plain_text(label) for label in self._labels])}"
+        if not self.named or self.count > MAX_NAMED or len(set(self.labels)) < self.count:
+            return plural(self.count, "task")
+        return f"{self.choose('task', 'tasks')} {listed([as_plain_text(label) for label in self.labels])}"
 
 
 def sentence_case(clause: str) -> str:

@@ -1,0 +1,142 @@
+"""The findings about tasks that were lost or dead-lettered, or that survived a restart."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from labkit.base.words import listed, plural
+from labkit.ledger import Outcome
+from labkit.results.explanation.trails import Removal
+from labkit.results.explanation.wording import TaskWords, all_of, as_plain_text, names, queue_names, times
+from labkit.results.finding import Finding
+
+_SENTENCES = {
+    Removal.AUTO_ACK: (
+        "{who} had set `auto_ack=True`, so RabbitMQ deleted each message as soon as it was delivered and had no copy"
+        " of {unfinished}"
+    ),
+    Removal.EARLY_ACK: (
+        "{who} acknowledged {tasks} before the work was done, so RabbitMQ had already deleted the {tasks.messages}"
+        " and couldn't redeliver {tasks.it}"
+    ),
+    Removal.ACK_AFTER_FAILURE: (
+        "{tasks.subject} failed, but {who} acknowledged {tasks.it} anyway, so RabbitMQ deleted {tasks.it} as if"
+        " {tasks.they} had succeeded"
+    ),
+    Removal.REJECTED: "{who} rejected {tasks} with `requeue=False`, so RabbitMQ discarded {tasks.it}",
+    Removal.REJECTED_TO_EXCHANGE: (
+        "{who} rejected {tasks} with `requeue=False`, so RabbitMQ passed {tasks.it} to the queue's dead-letter"
+        " exchange"
+    ),
+    Removal.GIVEN_UP: "{tasks.subject} {tasks.was} dead-lettered because {who} gave up on {tasks.it}",
+    Removal.NON_DURABLE_QUEUE: "The queue wasn't durable, so the restart deleted it, along with {tasks}",
+    Removal.TRANSIENT_MESSAGE: (
+        "The queue was durable, but {tasks} had been published without the `delivery_mode=2` property, and a"
+        " classic queue discards such transient messages in a restart"
+    ),
+    Removal.UNCONFIRMED: (
+        "RabbitMQ hadn't confirmed {tasks} when it went down, so there was no guarantee that {tasks.they} had reached"
+        " the disk"
+    ),
+    Removal.EXPIRED: (
+        "{tasks.subject} had an `expiration`, and RabbitMQ removes a message that is still in the queue when that"
+        " time is up, even if it's persistent"
+    ),
+    Removal.QUEUE_EMPTIED: "A client purged or deleted the queue that held {tasks}",
+    Removal.QUEUE_GONE: "The queue for {tasks} no longer existed at the end of the run",
+    Removal.REFUSED: "RabbitMQ didn't accept {tasks} from the producer",
+    Removal.UNKNOWN: "The lab can't tell why {tasks} left the queue",
+}
+_LIMIT_VERBS = {Outcome.DEAD_LETTERED: "dead-lettered", Outcome.LOST: "discarded"}
+
+
+@dataclass(frozen=True)
+class Removed(Finding):
+    """Tasks left their queue unfinished, for a cause other than one of its limits. ``workers`` received them last."""
+
+    cause: Removal
+    tasks: TaskWords
+    workers: tuple[str, ...] = ()
+
+    def text(self) -> str:
+        unfinished = self.tasks.choose("the unfinished task", f"the {self.tasks.count:,} unfinished tasks")
+        return _SENTENCES[self.cause].format(who=names(self.workers), tasks=self.tasks, unfinished=unfinished)
+
+
+@dataclass(frozen=True)
+class OverDeliveryLimit(Finding):
+    """Each of these tasks went back to a quorum queue ``returns`` times, which is more than its ``limit``."""
+
+    tasks: TaskWords
+    returns: int
+    limit: int
+    outcome: Outcome
+    is_default: bool = False
+    always_rejected: bool = False
+
+    def text(self) -> str:
+        tasks = self.tasks
+        how = "went back to the queue"
+        if self.always_rejected:
+            how = f"{tasks.was} rejected and {how}"
+        which = "default delivery limit" if self.is_default else "delivery limit"
+        return (
+            f"{tasks.subject} {how} {times(self.returns)}{tasks.choose('', ' each')}, exceeding the {which} of"
+            f" {self.limit:,}, so RabbitMQ {_LIMIT_VERBS.get(self.outcome, 'removed')} {tasks.it}"
+        )
+
+
+@dataclass(frozen=True)
+class DroppedByQueue(Finding):
+    """Tasks disappeared from a queue that has these ``settings``, such as "max-length"."""
+
+    tasks: TaskWords
+    settings: tuple[str, ...]
+
+    def text(self) -> str:
+        settings = listed([f"`{as_plain_text(setting)}`" for setting in self.settings])
+        lets = "setting lets" if len(self.settings) == 1 else "settings let"
+        return (
+            f"{self.tasks.subject} disappeared from a queue whose {settings} {lets} RabbitMQ remove messages"
+        )
+
+
+@dataclass(frozen=True)
+class Unroutable(Finding):
+    """Tasks were published to queues that didn't exist."""
+
+    tasks: TaskWords
+    queues: tuple[str, ...]
+
+    def text(self) -> str:
+        queues = queue_names(self.queues, "or")
+        return f"There was no queue named {queues}, so RabbitMQ dropped {self.tasks} as unroutable"
+
+
+@dataclass(frozen=True)
+class DeadEnd(Finding):
+    """Tasks were dead-lettered but reached no queue, for the ``reason`` that the record gives."""
+
+    tasks: TaskWords
+    reason: str
+
+    def text(self) -> str:
+        return f"{self.tasks.subject} {self.tasks.was} lost because {as_plain_text(self.reason)}"
+
+
+@dataclass(frozen=True)
+class Survived(Finding):
+    """This many of the run's ``total`` messages outlasted an outage, in a quorum queue or else a durable one."""
+
+    messages: int
+    total: int
+    in_quorum_queue: bool
+
+    def text(self) -> str:
+        messages = plural(self.messages, "message")
+        if self.messages == self.total:
+            messages = all_of(self.messages, "message")
+        reason = f"{'it was' if self.messages == 1 else 'they were'} persistent and the queue was durable"
+        if self.in_quorum_queue:
+            reason = "a quorum queue writes every message to disk, whether or not it's persistent"
+        return f"{messages} survived the restart because {reason}"
