@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labkit.base.words import called, duration, listed, plural
+from labkit.base.words import MAX_NAMED, called, duration, listed, plural
 from labkit.charts import loads_peaks
 from labkit.charts.chart_input import ChartInput
 from labkit.charts.loads_run import RunLoads
@@ -22,7 +22,6 @@ from labkit.results.phrases import capitalized
 MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second
 MIN_RUN_IF_SLOW = 30.0  # seconds that it needs with RabbitMQ's default of a refresh every 5 s
-MAX_NAMED = 3  # workers that a title names
 
 
 def is_drawable(series: LoadSeries) -> bool:

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from labkit.base.words import called, listed, plural, some
+from labkit.base.words import MAX_NAMED, called, listed, plural, some
 from labkit.charts.chart_input import ChartInput, value_range
 from labkit.loads import Load, Reconciliation, total
 from labkit.loads.series import LoadSeries
 
-MOST_NAMED = 4  # workers that a sentence names one by one
 MAX_IN_TITLE = 3  # workers that a title names one by one
 UNEQUAL_LOADS = 1.5  # the ratio between two workers' mean loads from which equal totals are misleading
 DISCONNECT = "a disconnect"
@@ -87,7 +86,7 @@ def title(run: ChartInput) -> str:
     if incomplete := incomplete_counters(run):
         return incomplete
     if unknown := _unknown(run):
-        return f"RabbitMQ reported no totals for {some(unknown, MOST_NAMED)}"
+        return f"RabbitMQ reported no totals for {some(unknown, MAX_NAMED)}"
     rows = loads_of(run)
     if not rows:
         return "RabbitMQ reported no totals"
@@ -133,8 +132,8 @@ def sentence(run: ChartInput) -> str:
         clauses = [
             f"{called(first.worker)} still held {plural(first.unacknowledged, 'unacknowledged message')}"
         ]
-        clauses += [f"{called(load.worker)} held {load.unacknowledged:,}" for load in rest[: MOST_NAMED - 1]]
-        if others := rest[MOST_NAMED - 1 :]:
+        clauses += [f"{called(load.worker)} held {load.unacknowledged:,}" for load in rest[: MAX_NAMED - 1]]
+        if others := rest[MAX_NAMED - 1 :]:
             clauses.append(f"{plural(len(others), 'other worker')} held {total(others).unacknowledged:,}")
         sentences.append(f"At the end, {listed(clauses)}.")
     gone = [load.worker for load in rows if run.loads.is_gone(load)]
@@ -146,11 +145,11 @@ def sentence(run: ChartInput) -> str:
     ]
     left = [called(name) for name in gone if name not in connected]
     if left and run.facts.scaling is None:
-        sentences.append(f"{some(left, MOST_NAMED)} disconnected before the run ended.")
+        sentences.append(f"{some(left, MAX_NAMED)} disconnected before the run ended.")
     if connected:
-        sentences.append(f"{some(list(map(called, connected)), MOST_NAMED)} had no open channel at the end.")
+        sentences.append(f"{some(list(map(called, connected)), MAX_NAMED)} had no open channel at the end.")
     if unknown := _unknown(run):
-        sentences.append(f"There are no totals for {some(unknown, MOST_NAMED)}.")
+        sentences.append(f"There are no totals for {some(unknown, MAX_NAMED)}.")
     if reconciliation := _reconciliation(run):
         sentences.append(reconciliation.sentence)
     return " ".join(sentences)
@@ -161,12 +160,12 @@ def _deliveries(run: ChartInput, rows: list[Load]) -> str:
     counts = [load.delivered for load in rows]
     names = [called(load.worker) for load in rows]
     if any(is_lower_bound(run, load) for load in rows):
-        if len(rows) <= MOST_NAMED:
+        if len(rows) <= MAX_NAMED:
             return listed([f"{_amount(run, load)} to {called(load.worker)}" for load in rows])
         return f"{_lower_bound(sum(counts))} to {len(rows):,} workers"
     if not any(counts):
         return "no messages"
-    if len(rows) > MOST_NAMED:
+    if len(rows) > MAX_NAMED:
         amount = plural(counts[0], "message") if len(set(counts)) == 1 else f"{value_range(counts)} messages"
         return f"{amount} to each of {len(rows):,} workers"
     if len(rows) > 1 and len(set(counts)) == 1:
@@ -212,7 +211,7 @@ def telling_totals(run: ChartInput, series: LoadSeries) -> dict[str, list[str]]:
     is_deceptive = is_even and max(areas) > UNEQUAL_LOADS * min(areas)
     handover = None if interruption(run) else series.handover
     has_moved = series.handover is not None and interruption(run) in ("", DISCONNECT)
-    if has_curves and (len(known) > MOST_NAMED or not (has_moved or is_deceptive)):
+    if has_curves and (len(known) > MAX_NAMED or not (has_moved or is_deceptive)):
         return {}
     totals = {}
     for load in known:

@@ -4,19 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labkit.base.words import called, some
+from labkit.base.words import some
 from labkit.ledger import Kind
 from labkit.results.explanation import scaler_causes
-from labkit.results.intervention_text import by_the_lab, lab_did
+from labkit.results.intervention_text import Disturbance, Mishap, by_the_lab, lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run_history import RunHistory
 
-MOST_NAMED = 6  # events in a sentence
-
-
-def crash_word(history: RunHistory, worker: str) -> str:
-    """Return what happened to a worker that crashed, as far as it is known."""
-    return "disconnected unexpectedly" if history.is_foreign(worker) else "crashed"
+MAX_EVENTS = 6  # in a sentence
 
 
 def crash_label(history: RunHistory, worker: str, at: float) -> str:
@@ -39,17 +34,17 @@ def period(history: RunHistory, start: float, end: float) -> str:
 def disconnects(history: RunHistory, end: float) -> list[tuple[float, str, str]]:
     """Return when workers disconnected, how, and why if that is worth a word, for a chart that ends at ``end``."""
 
-    def described(name: str, at: float, predicate: str, why: str = "") -> tuple[float, str, str]:
+    def described(name: str, at: float, mishap: Mishap, why: str = "") -> tuple[float, str, str]:
         if cause := history.cause(name, at):
             return at, lab_did([cause]), ""
-        return at, f"{called(name)}{predicate}", why
+        return at, Disturbance(mishap, [name]).brief(), why
 
-    events = [described(name, at, f" {crash_word(history, name)}") for name, at in history.crashes]
-    events += [described(name, at, " stopped") for name, at in history.left_before(end)]
-    events += [
-        described(name, at, "'s connection dropped", f" ({why})")
-        for name, at, why in history.lost_connections
+    events = [
+        described(name, at, Mishap.VANISHED if history.is_foreign(name) else Mishap.CRASHED)
+        for name, at in history.crashes
     ]
+    events += [described(name, at, Mishap.LEFT) for name, at in history.left_before(end)]
+    events += [described(name, at, Mishap.DROPPED, f" ({why})") for name, at, why in history.lost_connections]
     events += [(kill.time, lab_did([kill]), "") for kill in history.unseen_kills]
     return sorted(events)
 
@@ -66,7 +61,7 @@ def trouble(history: RunHistory, end: float) -> Iterator[str]:
         yield f"{capitalized(scaler_causes.kills(history.facts))}."
     time_text = history.facts.time_text
     if found := [f"{what} at {time_text(at)}{why}" for at, what, why in disconnects(history, end)]:
-        sentence = f"{some(found, MOST_NAMED)}."
+        sentence = f"{some(found, MAX_EVENTS)}."
         # A worker's name keeps its spelling.
         yield capitalized(sentence) if sentence.startswith("the lab ") else sentence
 

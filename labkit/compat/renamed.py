@@ -81,6 +81,7 @@ MODULES = {
     "labkit.management.queue_reader": "labkit.watch.queue_reader",
     "labkit.notebook": "labkit.base.notebook",
     "labkit.playground.worker_pool": "labkit.compare.worker_pool",
+    "labkit.results.explanation.ending": "labkit.results.ending",
     "labkit.schedule": "labkit.compat.schedule",
     "labkit.setup.batch_files": "labkit.base.batch_files",
     "labkit.setup.ca_file": "labkit.base.ca_file",

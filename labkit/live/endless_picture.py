@@ -16,18 +16,13 @@ from labkit.live.histories import history
 from labkit.live.picture import BINS, Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, Scene, Token, WorkerRow
+from labkit.results.ending import DONE, WITH_WORKERS, Place
 
 # The latest tasks that each worker shows, in a tray of two rows or of one. More would lose their labels.
 LARGE_TRAY = 8
 SMALL_TRAY = 4
 BIN_TOKENS = 12
-PLACES = {
-    states.WAITING: "ready",
-    states.IN_FLIGHT: "with workers",
-    states.DONE: "done",
-    states.LOST: "lost",
-    states.UNKNOWN: "unaccounted for",
-}
+PLACES = (states.WAITING, states.IN_FLIGHT, states.DONE, states.LOST, states.UNKNOWN)
 OUTCOMES = list(Outcome)
 
 
@@ -78,11 +73,17 @@ class EndlessPicture(Picture):
     def _totals(self, published: int) -> str:
         if not published:
             return ""
-        parts = [f"{count:,} {words}" for place, words in PLACES.items() if (count := self._count(place))]
-        parts = ["1 with a worker" if part == "1 with workers" else part for part in parts]
+        parts = []
+        for place in PLACES:
+            count = self._count(place)
+            words = Place.of(OUTCOMES[place]).value
+            if place == states.IN_FLIGHT and count > 1:
+                words = WITH_WORKERS
+            if count:
+                parts.append(f"{count:,} {words}")
         totals = f"{plural(published, 'task')} so far: {', '.join(parts)}."
         if twice := len(self._tally.done_twice()) + self._ledger.forgotten_done_twice:
-            totals += f" {plural(twice, 'task was', 'tasks were')} processed more than once."
+            totals += f" {plural(twice, 'task was', 'tasks were')} {DONE} more than once."
         return totals
 
     def _token(self, task: int, look: str) -> Token:

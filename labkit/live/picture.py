@@ -41,7 +41,7 @@ BINS = {
     states.LOST: ("lost", "Lost"),
     states.UNROUTABLE: ("other", "Unroutable"),
     states.HANDED_OVER: ("other", "Handed over"),
-    states.DONE_ELSEWHERE: ("other", "Done elsewhere"),
+    states.DONE_ELSEWHERE: ("other", "Acked elsewhere"),
     states.UNKNOWN: ("other", "Unaccounted for"),
     states.UNPUBLISHED: ("other", "Never published"),
 }
@@ -118,7 +118,7 @@ class Picture:
         totals = captions.totals(state, where, workers)
         caption = str(totals)
         if self._final:
-            caption = captions.result(state, state.ending(where.sightings, self._facts), speed_up)
+            caption = f"{state.account(where.sightings, speed_up, self._facts).text()}."
         return {
             "title": self.title,
             "say": str(totals),
@@ -356,7 +356,7 @@ class Picture:
             buffer=[self._token(delivery.task, _buffer_look(delivery, log)) for delivery in buffer],
             finished=tasks.finished_count,
             skipped=self.state.skips(worker),
-            word=self._where.done_word(worker),
+            word=self._tally.worker_word(worker),
             tray=[self._finished(delivery, log) for delivery in tray],
             acks=0 if worker.auto_ack else worker.acknowledged,
             nacks=log.nacks,

@@ -15,10 +15,12 @@ from labkit.ledger.interventions import RELEVANT_KINDS, Intervention, interventi
 from labkit.ledger.task_states import IN_FLIGHT, WAITING
 from labkit.live.observations import observations_of
 from labkit.live.worker_log import WorkerLog
+from labkit.results.account import account_of
+from labkit.results.ending import Account
 from labkit.results.facts import RunFacts
 from labkit.results.run_history import EXITS
 from labkit.results.scaling import Scaling
-from labkit.results.tally import Ending, Sightings, ending_of
+from labkit.results.tally import Sightings
 
 CLOCK_STARTS = frozenset((int(Kind.PUBLISHED), int(Kind.STARTED)))  # the first of these is 0 s on a chart
 # The last of these is the end of a chart: work that ended, and a broker that is running again.
@@ -224,19 +226,22 @@ class RunState(TaskStates):
             else self._last_end or otherwise
         )
 
-    def ending(self, sightings: Sightings, facts: RunFacts | None = None) -> Ending:
+    def account(self, sightings: Sightings, speed_up: float, facts: RunFacts | None = None) -> Account:
         """Return how the run ended, if it ended with the last event that was read. Pass its facts, if known."""
+        about: dict[str, object] = {"speed_up": speed_up}
+        if self.scaling is not None:
+            about["scaling"] = self.scaling.to_about()
         if len(self.ledger) == self.event_count:
-            ending = ending_of(facts or RunFacts(self.ledger, {}), sightings)
+            account = account_of(facts or RunFacts(self.ledger, about), sightings)
             if len(self.ledger) == self.event_count:
-                return ending
+                return account
         # The picture was closed while the workers kept going, and its caption has to match what it shows.
         shown = Ledger.from_events(
             (event.time, event.kind, event.task_id, event.worker, event.note, event.delivery)
             for event in islice(self.ledger.events(), self.event_count)
         )
         shown.actions = tuple(action for action in self.ledger.actions if action.time <= shown.now())
-        return ending_of(RunFacts(shown, {}), sightings)
+        return account_of(RunFacts(shown, about), sightings)
 
     @property
     def all_finished(self) -> bool:

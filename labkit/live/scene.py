@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple, TypedDict
 
+from labkit.results.ending import WITH_WORKERS
+
 Scene = dict[str, Any]  # see ``Picture.scene``; ``Film.stamp`` adds its place in the film
 
 
@@ -31,7 +33,7 @@ class Totals(NamedTuple):
         # Not ``format``, because a worker's name may contain braces.
         text = self.template.replace("{done}", f"{self.done:,}", 1)
         text = text.replace("{ready}", f"{self.ready:,}", 1)
-        return text.replace("{held}", f"{self.held:,} with workers", 1)
+        return text.replace("{held}", f"{self.held:,} {WITH_WORKERS}", 1)
 
 
 class QueueRow(TypedDict):

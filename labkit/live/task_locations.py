@@ -8,9 +8,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from labkit.ledger import Delivery, Kind, WorkerRecord
-from labkit.ledger.evidence import Evidence
 from labkit.ledger.task_states import DONE, HANDED_OVER, IN_FLIGHT, LOST, UNKNOWN, UNROUTABLE, WAITING
-from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.live.run_state import RunState
 from labkit.live.worker_log import WorkerLog
 from labkit.results.tally import Sightings, Tally
@@ -59,13 +57,6 @@ class TaskLocations:
             if self._work_is_seen(worker, log):
                 self.sightings.observed.add(worker.name)
         self.tally = Tally((bytes(state.state), bytes(state.times_done)), state.last_refusal, self.sightings)
-
-    def done_word(self, worker: WorkerRecord | None = None) -> str:
-        """Return "done" where the work itself was seen, and otherwise "acknowledged": for one worker or for all."""
-        workers = self._state.workers if worker is None else [worker]
-        if all(record.name in self.sightings.observed for record in workers):
-            return Evidence.WORK.value
-        return done_or_acknowledged(workers) if worker is None else worker.evidence.value
 
     def in_doubt(self) -> list[int]:
         """Return the tasks whose producer got no answer. Each of them also has a place, such as its queue."""

@@ -22,7 +22,7 @@ from labkit.panels.experiment import (
     count_setting,
     emails,
 )
-from labkit.results.run import outcome_text
+from labkit.results.ending import Place
 from labkit.tasks import Task
 
 DEAD_LETTER_QUEUE = f"{QUEUE}.failed"
@@ -124,7 +124,7 @@ def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> 
     if handler.cut_off:
         return Measurement.of(run, ENDLESS_LOOP)
     outcome = run.ledger.outcome(BAD_TASK)
-    fate = "discarded" if outcome is Outcome.LOST else outcome_text(outcome)
+    fate = "discarded" if outcome is Outcome.LOST else Place.of(outcome).value
     return Measurement.of(run, f"{fate} after {plural(handler.attempts, 'delivery', 'deliveries')}")
 
 

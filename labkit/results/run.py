@@ -9,11 +9,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
-from labkit.base.words import duration, plain, plural
+from labkit.base.words import plain, plural
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger, WorkerSetup, ledger_file
-from labkit.ledger.events import Counts, Outcome
+from labkit.ledger.events import Counts
 from labkit.loads import Loads
+from labkit.results.account import ending_of
 from labkit.results.explanation.sentences import explain
 from labkit.results.explanation.text import Explanation
 from labkit.results.facts import RunFacts
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
     from pandas import DataFrame
 
 MAX_PROBLEMS_SHOWN = 3
-_OUTCOME_TEXTS = {Outcome.HANDED_OVER: "handed over (outcome unknown)", Outcome.UNKNOWN: "unaccounted for"}
 
 
 @dataclass
@@ -105,7 +105,7 @@ class Run:
         """The number of tasks that are done, lost, still waiting and so on, after the lab has stopped the workers.
 
         By then, RabbitMQ has requeued any unacknowledged messages, so they count as waiting. In ``facts.counts``,
-        ``summary`` and the charts, they are still in flight.
+        ``summary`` and the charts, they are still with the workers.
         """
         return self.ledger.counts()
 
@@ -189,14 +189,7 @@ class Run:
     def summary(self) -> str:
         """Return a one-line summary, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""
         counts = self.facts.counts
-        done = self.facts.done_word
-        known = f"known to be {done}" if counts.handed_over else done
-        parts = [f"{counts.done:,} of {plural(counts.total, 'task')} {known}", *other_outcomes(counts)]
-        if counts.done_twice:
-            parts.append(f"{counts.done_twice:,} {done} twice")
-        summary = f"{', '.join(parts)}; {plural(len(self.workers), 'worker')}"
-        if self.makespan or not counts.handed_over:
-            summary += f", {duration(self.makespan)}"
+        summary = ending_of(self.facts).summary()
         if self.facts.unidentified:
             summary += " (the lab can't tell which tasks are still waiting, only how many)"
         return self._labeled(f"{summary}. {warning(counts)}" if counts.problems else summary)
@@ -220,14 +213,3 @@ def warning(counts: Counts) -> str:
     if hidden := len(counts.problems) - len(shown):
         shown.append(f"and {plural(hidden, 'more problem')}")
     return f"Warning: {plain('; '.join(shown))}."
-
-
-def outcome_text(outcome: Outcome) -> str:
-    """Return an outcome in words that need no explanation."""
-    return _OUTCOME_TEXTS.get(outcome, outcome.value)
-
-
-def other_outcomes(counts: Counts) -> list[str]:
-    """Return how many tasks have each outcome but "done", if there are any: "2 lost"."""
-    others = ((outcome, count) for outcome, count in counts.by_outcome() if outcome is not Outcome.DONE)
-    return [f"{count:,} {outcome_text(outcome)}" for outcome, count in others if count]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import cached_property
@@ -224,35 +223,10 @@ class RunHistory:
         """Return the workers that left well before this time, and when."""
         return [(name, at) for name, at in self._departed(Kind.STOPPED) if at < end - BEFORE_END]
 
-    def redelivered_since(self, time: float) -> Counter[str]:
-        """Return how many attempts at each task followed a redelivery at or after this time, by task ID."""
-        return self.facts.redelivered_since(time - self._offset)
-
-    @property
-    def redelivered_duplicates(self) -> set[str]:
-        """The IDs of the tasks that were redelivered and done twice."""
-        return self.facts.times_redelivered.keys() & self.facts.done_twice
-
-    @property
-    def proven_duplicates(self) -> int:
-        """The number of tasks that were certainly processed twice. Two acknowledgements alone don't prove that."""
-        if not self.any_foreign:
-            return len(self.facts.done_twice)
-        return sum(self.facts.times_processed[task_id] > 1 for task_id in self.facts.done_twice)
-
-    @property
-    def unproven_duplicates(self) -> int:
-        """The number of other tasks that were finished or acknowledged more than once."""
-        return len(self.facts.done_twice) - self.proven_duplicates
-
     @property
     def active_workers(self) -> list[str]:
         """The workers that received at least one task."""
         return [name for name in self.workers if self.records[name].delivered]
-
-    def deliveries_to(self, workers: Iterable[str]) -> int:
-        """Return how many deliveries these workers received in total."""
-        return sum(self.records[name].delivered for name in workers)
 
     def tasks_of(self, worker: str) -> int:
         """Return how many tasks a worker finished, acknowledged or received, depending on what the lab can see."""

@@ -6,13 +6,15 @@ import html
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from labkit.base.words import plural, some
+from labkit.base.words import some
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Kind, Ledger, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.task_states import DISCONNECTS
+from labkit.results.account import ending_of
+from labkit.results.ending import Place
 from labkit.results.facts import RunFacts
-from labkit.results.run import Run, other_outcomes, warning
+from labkit.results.run import Run, warning
 from labkit.results.table_text import html_table
 from labkit.results.task_history import Entry, TaskHistory, task_history
 
@@ -241,12 +243,10 @@ def _sentence(facts: RunFacts) -> str:
     """Return how many tasks have each outcome, and which of them are worth a look."""
     ledger = facts.ledger
     counts = facts.counts
-    done = facts.done_word
-    known = f"known to be {done}" if counts.handed_over else done
-    parts = [f"{counts.done:,} {known}", *other_outcomes(counts)]
-    text = f"{plural(counts.total, 'task')}: {', '.join(parts)}."
-    named = [(outcome.value, ledger.task_ids(outcome)) for outcome in _FINAL]
-    for what, task_ids in (*named, (f"{done} more than once", facts.done_twice)):
+    ending = ending_of(facts)
+    text = f"{ending.counts_text()}."
+    named = [(Place.of(outcome).value, ledger.task_ids(outcome)) for outcome in _FINAL]
+    for what, task_ids in (*named, (ending.repeat_words, facts.done_twice)):
         if task_ids:
             labels = some([ledger.label(task_id) for task_id in task_ids], MOST_CELLS)
             subject = f"Task {labels} was" if len(task_ids) == 1 else f"Tasks {labels} were"

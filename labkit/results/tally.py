@@ -1,19 +1,16 @@
-"""Count where a run's tasks are and how the run ended, in the terms that pictures and their captions use."""
+"""Keep track of where each task of a run is, and of what the lab knows about the finished ones."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from math import inf
+from itertools import compress
 
-from labkit.ledger import Kind, Outcome
-from labkit.ledger.evidence import Evidence
-from labkit.ledger.interventions import Intervention
-from labkit.ledger.lab_actions import Action
-from labkit.ledger.task_states import IN_FLIGHT, LOST, WAITING
+from labkit.ledger import Kind, Outcome, WorkerRecord
+from labkit.ledger.task_states import DONE, LOST, MAX_TIMES_DONE, WAITING
+from labkit.results import ending
 from labkit.results.facts import RunFacts
-from labkit.results.run_history import lab_interventions
 
 # Places in addition to the ledger's outcomes
 REJECTED = len(Outcome)
@@ -59,7 +56,12 @@ class Tally:
             self.places[task] = _REFUSED.get((self.places[task], end), self.places[task])
         for task, place in sightings.places.items():
             self.places[task] = place
-        self._unacked_finishes = sightings.unacked_finishes
+        if sightings.unacked_finishes:
+            times_done = bytearray(self._times_done)
+            for task, times in sightings.unacked_finishes.items():
+                times_done[task] = min(MAX_TIMES_DONE, times_done[task] + times)
+            self._times_done = bytes(times_done)
+        self._sightings = sightings
 
     @property
     def total(self) -> int:
@@ -78,52 +80,61 @@ class Tally:
 
     def times_done(self, task: int) -> int:
         """Return how often a task is known to have been finished."""
-        return self._times_done[task] + self._unacked_finishes[task]
+        return self._times_done[task]
 
     def done_twice(self) -> list[int]:
         """Return the tasks that were finished more than once."""
         # This is asked for every frame, and searching the bytes is much faster than looking at each task.
-        if not self._unacked_finishes and not self._times_done.strip(b"\0\1"):
+        if not self._times_done.strip(b"\0\1"):
             return []
-        return [task for task in range(self.total) if self.times_done(task) > 1]
+        return [task for task, times in enumerate(self._times_done) if times > 1]
 
-    def done_but_queued(self) -> list[int]:
-        """Return the tasks that were finished, but went back to the queue for lack of an acknowledgement."""
-        return [task for task in self.tasks(WAITING) if self.times_done(task)]
+    def most_done(self) -> int:
+        """Return how often the most repeated task was finished."""
+        return max(self._times_done, default=0)
 
-    def done_but_held(self) -> list[int]:
-        """Return the tasks that were finished, but are still with a worker for lack of an acknowledgement."""
-        return [task for task in self.tasks(IN_FLIGHT) if self.times_done(task)]
+    def places_of_finished(self) -> bytes:
+        """Return the place of each task that has been finished at least once."""
+        return bytes(compress(self.places, self._times_done))
+
+    def worker_word(self, worker: WorkerRecord) -> str:
+        """Return what the lab knows about each attempt that this worker has finished."""
+        if not worker.is_process:
+            return ending.DONE
+        if worker.probed or worker.name in self._sightings.observed:
+            return ending.HANDLED
+        return worker.evidence.value
+
+    def work_word(self, workers: Sequence[WorkerRecord]) -> str:
+        """Return what the lab knows about the attempts that these workers have finished."""
+        return ending.HANDLED if self._sightings.unacked_finishes else _either(self._words(workers))
+
+    def done_word(self, workers: Sequence[WorkerRecord]) -> str:
+        """Return what the lab knows about the tasks that count as done, given all the workers of the run."""
+        words = self._words(workers)
+        if ending.HANDLED in words and self._acks_are_the_done_tasks(workers):
+            words = (words - {ending.HANDLED}) | {ending.ACKNOWLEDGED}
+        return _either(words)
+
+    def _words(self, workers: Sequence[WorkerRecord]) -> set[str]:
+        active = [worker for worker in workers if worker.done or self._sightings.finished.get(worker.name)]
+        return {
+            ending.ACKNOWLEDGED if worker.foreign else self.worker_word(worker)
+            for worker in active or workers
+        }
+
+    def _acks_are_the_done_tasks(self, workers: Sequence[WorkerRecord]) -> bool:
+        """Return False if a number of "acknowledged" tasks would be wrong, because a lost task had an ack too."""
+        if any(worker.auto_ack or worker.automatic for worker in workers):
+            return False
+        # A callback that sends its ack returns a moment later.
+        unfinished = sum(len(worker.held) - worker.unacknowledged for worker in workers)
+        return sum(worker.acknowledged for worker in workers) - unfinished == self.count(DONE)
 
 
-@dataclass(frozen=True)
-class Ending:
-    """How a run ended.
-
-    Attributes:
-        tally: Where the tasks ended up.
-        done_word: What is known of the finished tasks: "done", "acknowledged", or "done or acknowledged".
-        duration: The seconds from the first task until the last one finished.
-        finished: How many tasks each worker finished, by name.
-        crashed: The workers that crashed without the lab's help and didn't come back.
-        restarts: How often the broker came back after going down.
-        repeated_deliveries: How often each task was delivered, by task number, if it was more than once.
-        interventions: What the lab did that may have affected the result.
-        afterward: The restarts that the lab began only after every task was done, and the kills that came too late
-            to have caused the run's losses.
-        skipped: The tasks that count as done, although a program seems to have skipped their work.
-    """
-
-    tally: Tally
-    done_word: str
-    duration: float
-    finished: Mapping[str, int]
-    crashed: Sequence[str]
-    restarts: int
-    repeated_deliveries: Mapping[int, int]
-    interventions: Sequence[Intervention]
-    afterward: Sequence[Intervention] = ()
-    skipped: Sequence[int] = ()
+def _either(words: set[str]) -> str:
+    known = [word for word in (ending.DONE, ending.HANDLED, ending.ACKNOWLEDGED) if word in words]
+    return " or ".join(known) or ending.DONE
 
 
 def tally_of(facts: RunFacts, sightings: Sightings) -> Tally:
@@ -131,76 +142,8 @@ def tally_of(facts: RunFacts, sightings: Sightings) -> Tally:
     return Tally(facts.ledger.task_columns(), facts.once(_last_ends), sightings)
 
 
-def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
-    """Return how a run ended. Without any sightings, the answer depends only on what the run recorded."""
-    records = [record for name, record in facts.records.items() if name in facts.workers]
-    all_observed = all(not record.work_hidden or record.name in sightings.observed for record in records)
-    ended_by_lab = {
-        deed.client
-        for deed in facts.interventions
-        if deed.effect is Kind.CRASHED
-        and deed.time - facts.start == facts.connections[deed.client].disconnects[-1].time
-    }
-    repeated = facts.repeated_deliveries
-    deeds = _notable_interventions(facts)
-    afterward = [deed for deed in deeds if deed.effect is Kind.BROKER_DOWN and deed.time > facts.all_done_at]
-    afterward += _kills_after_the_losses(facts, deeds)
-    return Ending(
-        tally=tally_of(facts, sightings),
-        done_word=Evidence.WORK.value if all_observed else facts.done_word,
-        duration=max(facts.makespan, sightings.last_unacked_finish - (facts.first_task or 0.0)),
-        finished={
-            record.name: sightings.finished.get(record.name, facts.tasks_per_worker[record.name])
-            for record in records
-            if record.connections
-        },
-        crashed=[
-            record.name
-            for record in records
-            if record.state == "crashed"
-            and record.name not in ended_by_lab
-            and (not record.work_hidden or record.name in sightings.programs)
-        ],
-        restarts=max(0, facts.restarts - len(afterward)),
-        repeated_deliveries={
-            task: repeated[task_id]
-            for task, task_id in enumerate(facts.ledger.task_ids())
-            if task_id in repeated
-        },
-        interventions=[deed for deed in deeds if deed not in afterward],
-        afterward=afterward,
-        skipped=[
-            task for task, task_id in enumerate(facts.ledger.task_ids()) if task_id in facts.only_skipped
-        ],
-    )
-
-
-def _notable_interventions(facts: RunFacts) -> list[Intervention]:
-    """Return what the lab did, except for stopping workers after the last task or as its way of ending a loop."""
-    ends = [deed.time for deed in facts.interventions if deed.action is Action.END_LOOP]
-    if facts.counts.done == facts.counts.total:
-        ends.append((facts.first_task or 0.0) + facts.makespan)
-    end = min(ends, default=inf)
-    return [deed for deed in lab_interventions(facts) if deed.action is not Action.STOP or deed.time < end]
-
-
-def _kills_after_the_losses(facts: RunFacts, deeds: Sequence[Intervention]) -> list[Intervention]:
-    """Return the kills that came when every task was already done, or had failed and been deleted."""
-    counts = facts.counts
-    kills = [deed for deed in deeds if deed.effect is Kind.CRASHED]
-    if not (kills and counts.lost) or counts.done + counts.lost < counts.total:
-        return []
-    last_end = 0.0
-    for delivery in facts.ledger.deliveries():
-        is_deleted = delivery.acked_early or delivery.end in (Kind.ACKNOWLEDGED, Kind.REJECTED)
-        if delivery.ended is None or not (delivery.result and is_deleted):
-            return []
-        last_end = max(last_end, delivery.ended)
-    return [kill for kill in kills if kill.time > last_end]
-
-
 def _last_ends(facts: RunFacts) -> dict[int, int]:
     """Return the kind of event that ended each task's last delivery, if any task was refused."""
-    if not any(facts.ledger.events(end for _, end in _REFUSED)):
+    if not any(facts.ledger.events({Kind.REJECTED, Kind.DELAYED, Kind.RETRIED})):
         return {}
     return {delivery.task: delivery.end for delivery in facts.ledger.deliveries()}

@@ -12,8 +12,9 @@ from labkit.errors import UsageError
 from labkit.ledger import Delivery, Event, Kind, Ledger, Outcome, TaskStates, WorkerRecord
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.task_states import DISCONNECTS, IN_FLIGHT, WAITING
+from labkit.results.ending import Place
 from labkit.results.intervention_text import lab_does
-from labkit.results.run import Run, outcome_text
+from labkit.results.run import Run
 from labkit.results.run_history import EXITS
 from labkit.results.scaling import Scaling
 from labkit.results.table_text import html_table
@@ -101,7 +102,7 @@ class TaskHistory:
 
     def __repr__(self) -> str:
         lines = [f"{one.at:8.3f} s  {one.what}{f' ({one.note})' if one.note else ''}" for one in self.entries]
-        return "\n".join([self.title, *lines, f"Status: {outcome_text(self.outcome)}."])
+        return "\n".join([self.title, *lines, f"Status: {Place.of(self.outcome).value}."])
 
     def _repr_html_(self) -> str:
         return f"<style>{STYLE}</style>{self.markup()}"
@@ -114,7 +115,7 @@ class TaskHistory:
             rows[FIRST_LINES:-LAST_LINES] = [("", "", f"… {hidden:,} more lines …")]
         return (
             f'<div class="lk-task-history"><b>{html.escape(self.title)}</b>'
-            f"{html_table(rows)}Status: <b>{outcome_text(self.outcome)}</b>.</div>"
+            f"{html_table(rows)}Status: <b>{Place.of(self.outcome).value}</b>.</div>"
         )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labkit.base.words import listed, plural
-from labkit.results.explanation.disturbances import disturbances
+from labkit.results.explanation.disturbances import disturbances_of
 from labkit.results.explanation.sharing import Sharing
 from labkit.results.explanation.wording import MAX_NAMED, all_of, name, names, pronouns
 from labkit.results.facts import RunFacts
@@ -134,7 +134,7 @@ def idleness(facts: RunFacts) -> Iterator[str]:
         return
     if (
         not sharing.shows_work
-        or disturbances(facts)
+        or disturbances_of(facts)
         or not all(sharing.received[worker] for worker in workers)
     ):
         return

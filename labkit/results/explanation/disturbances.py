@@ -1,58 +1,52 @@
-"""Say what disturbed a run, and who caused it."""
+"""Find what disturbed a run, and who caused it. ``intervention_text`` has the findings and their words."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
+from dataclasses import replace
 from math import inf, nextafter
+from operator import itemgetter
 
-from labkit.base.words import called, plural
+from labkit.base.words import called
 from labkit.faults import speed_factor
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
 from labkit.results.explanation.departures import Departure, deeds_of, deliveries_of, departures_of
-from labkit.results.explanation.trails import trails_behind, words_for
-from labkit.results.explanation.wording import as_plain_text, name, names, ordinal, pronouns, times
+from labkit.results.explanation.trails import any_departures
+from labkit.results.explanation.wording import as_plain_text
 from labkit.results.facts import RunFacts
+from labkit.results.intervention_text import Disturbance, Mishap, MissedCrash, Moment
 
-MAX_CLAUSES = 4
 MAX_REASON_LENGTH = 90
 
-_BY_THE_LAB = {
-    Action.KILL: "the lab killed {who}",
-    Action.PLANNED_CRASH: "the lab crashed {who}",
-    Action.STOP: "the lab stopped {who}",
-    Action.CUT: "the lab cut {connection}",
-    Action.DISCONNECT: "the lab closed {connection}",
-    Action.DROP_ACK: "the lab cut {connection}",
-    Action.DROP_CONFIRM: "the lab dropped a confirm and cut {connection}",
-    Action.SILENCE: "the lab blocked {connection} until it broke",
-    Action.CLOSE_CHANNEL: "the lab made RabbitMQ close a channel on {connection}",
-    Action.RESTART_BROKER: "the lab restarted RabbitMQ",
-    Action.KILL_BROKER: "the lab killed and restarted RabbitMQ",
-}
-_OTHER_ACTIONS = {
-    Action.SILENCE: "the lab blocked all traffic to and from {who}",
-    Action.DELAY: "the lab delayed the traffic to and from {who}",
-    Action.LIMIT: "the lab limited the bandwidth for {who}",
-    Action.KILL_NODE: "the lab killed a RabbitMQ node",
-    Action.END_LOOP: "the lab cut the run short to end a redelivery loop",
-}
+# These are worth a mention even if they don't end a connection.
+_OTHER_ACTIONS = (Action.SILENCE, Action.DELAY, Action.LIMIT, Action.KILL_NODE, Action.END_LOOP)
+_CUTS = (Action.CUT, Action.DISCONNECT, Action.DROP_CONFIRM)
+_CLOSURES = {"channel": Mishap.CHANNEL_CLOSED, "consumer": Mishap.CONSUMER_CANCELED}
 
-Clause = tuple[float, str]
+Timed = tuple[float, Disturbance]
 
 
-def disturbances(facts: RunFacts) -> list[str]:
-    """Return a clause for each crash, disconnection, outage or other fault, in order. Similar ones share a clause."""
-    timed = sorted([*_outages(facts), *_departures(facts), *_other_faults(facts)])
-    clauses = [clause for _, clause in timed]
-    if len(clauses) > MAX_CLAUSES:
-        return [*clauses[:MAX_CLAUSES], "more disruptions followed"]
-    return clauses
+def disturbances_of(facts: RunFacts, programs: Container[str] = ()) -> list[Disturbance]:
+    """Return the crashes, disconnects, outages and other faults, in order.
+
+    ``programs`` are the workers that the lab is known to have started. If one of them vanishes, it has crashed.
+    """
+    timed = [*_outages(facts), *_departures(facts, programs), *_other_faults(facts)]
+    disturbances: list[Disturbance] = []
+    for _, disturbance in sorted(timed, key=itemgetter(0)):
+        follows_departure = bool(disturbances) and disturbances[-1].clients == disturbance.clients
+        if disturbance.what is Action.RESTART and follows_departure:
+            disturbance = replace(disturbance, has_antecedent=True)
+        disturbances.append(disturbance)
+    return disturbances
 
 
 def notable_departures(facts: RunFacts) -> list[Departure]:
     """Return the departures other than outages, the cleanup, scale-downs and an idle worker's exit at the end."""
+    if not any_departures(facts):
+        return []
     deliveries = facts.once(deliveries_of)
     last_delivery = deliveries[-1].delivered if deliveries else 0.0
     notable = []
@@ -64,73 +58,82 @@ def notable_departures(facts: RunFacts) -> list[Departure]:
     return notable
 
 
-def _outages(facts: RunFacts) -> Iterator[Clause]:
-    by_cause: defaultdict[str, list[float]] = defaultdict(list)
-    for down, _ in facts.ledger.downtimes():
+def missed_crashes(facts: RunFacts) -> Iterator[MissedCrash]:
+    """Yield the first worker that was set to crash during a task that it never received."""
+    departed = {departure.worker for departure in notable_departures(facts)}
+    for worker, number in facts.conditions.planned_crashes.items():
+        if worker not in departed and worker in facts.records and facts.records[worker].delivered < number:
+            yield MissedCrash(worker, number)
+            return
+
+
+def _outages(facts: RunFacts) -> Iterator[Timed]:
+    downs: defaultdict[Disturbance, list[float]] = defaultdict(list)
+    for down, up in facts.ledger.downtimes():
         deed = facts.once(deeds_of).get(("", down, Kind.BROKER_DOWN))
-        clause = "RabbitMQ went down" if deed is None else _BY_THE_LAB[deed.action]
+        outage = Disturbance(Mishap.OUTAGE if deed is None else deed.action)
         if facts.first_task is not None and down < facts.first_task:
-            clause += " before the first task"
+            outage = replace(outage, moment=Moment.BEFORE_TASKS, is_disruption=up > facts.first_task)
         elif down > facts.all_done_at:
-            clause += " after the last task was done"
-        by_cause[clause].append(down)
-    for clause, moments in by_cause.items():
-        yield moments[0], clause if len(moments) == 1 else f"{clause} {times(len(moments))}"
+            outage = replace(outage, moment=Moment.AFTER_TASKS, is_late=True)
+        downs[outage].append(down)
+    for outage, moments in downs.items():
+        yield moments[0], replace(outage, count=len(moments))
 
 
-def _departures(facts: RunFacts) -> Iterator[Clause]:
-    by_template: defaultdict[str, list[Departure]] = defaultdict(list)
+def _departures(facts: RunFacts, programs: Container[str]) -> Iterator[Timed]:
+    groups: defaultdict[Disturbance, list[Departure]] = defaultdict(list)
     for departure in notable_departures(facts):
         if departure.action is not Action.END_LOOP:
-            by_template[_template(facts, departure)].append(departure)
-    for template, departures in by_template.items():
-        workers = {departure.worker for departure in departures}
-        clause = _filled_in(template, workers)
+            groups[_what_happened(facts, departure, programs)].append(departure)
+    for disturbance, departures in groups.items():
+        first = departures[0]
+        workers = tuple(dict.fromkeys(departure.worker for departure in departures))
+        disturbance = replace(disturbance, clients=workers, is_late=first.time > facts.once(_settled_at))
         if len(departures) > len(workers):
-            clause += f" {times(len(departures))}"
-            if len(workers) > 1:
-                clause += " in total"
-            clause += _common_task(facts, departures)
+            disturbance = replace(
+                disturbance, count=len(departures), held_task=_common_task(facts, departures)
+            )
         elif len(departures) == 1:
-            clause += _moment(facts, departures[0])
-        yield departures[0].time, clause
+            moment, progress = _moment(facts, first)
+            disturbance = replace(disturbance, moment=moment, progress=progress)
+        yield first.time, disturbance
 
 
-def _filled_in(template: str, workers: set[str]) -> str:
-    who = names(workers)
-    connection = f"{who}'s connection" if len(workers) == 1 else f"the connections of {who}"
-    return template.format(who=who, connection=connection)
-
-
-def _template(facts: RunFacts, departure: Departure) -> str:
+def _what_happened(facts: RunFacts, departure: Departure, programs: Container[str]) -> Disturbance:
     if departure.action is not None:
-        template = _BY_THE_LAB[departure.action]
-        if not departure.dropped_ack:
-            return template
-        own = pronouns(departure.worker)
-        then = template.removeprefix("the lab ").format(who=own.them, connection=f"{own.their} connection")
-        return f"the lab dropped an ack from {{who}} and then {then}"
+        return Disturbance(departure.action, dropped_ack=departure.dropped_ack)
     if (closure := departure.closure) is not None:
         reason = called(as_plain_text(closure.code_and_reason.partition(". ")[0]), MAX_REASON_LENGTH)
-        what = {"channel": "closed a channel on", "consumer": "canceled a consumer on"}.get(
-            closure.what, "closed"
-        )
-        return f"RabbitMQ {what} {{connection}} ({reason.replace('{', '{{').replace('}', '}}')})"
+        return Disturbance(_CLOSURES.get(closure.what, Mishap.CONNECTION_CLOSED), reason=reason)
     if departure.kind is Kind.STOPPED:
-        return "{who} disconnected"
+        return Disturbance(Mishap.LEFT)
     if departure.kind is Kind.DISCONNECTED:
-        return "{connection} broke"
-    if facts.records[departure.worker].work_hidden:
-        return "{who} disconnected abruptly"
-    return "{who} crashed"
+        return Disturbance(Mishap.DROPPED)
+    if facts.records[departure.worker].work_hidden and departure.worker not in programs:
+        return Disturbance(Mishap.VANISHED)
+    return Disturbance(Mishap.CRASHED)
 
 
-def _moment(facts: RunFacts, departure: Departure) -> str:
-    """Return how far the worker had got, such as " during his third task", or "" if that adds nothing."""
+def _settled_at(facts: RunFacts) -> float:
+    """Return the ledger's time at which every task was done, or had failed and been deleted; infinity for never."""
+    counts = facts.counts
+    if not counts.total or counts.done + counts.lost < counts.total:
+        return inf
+    last_end = 0.0 if counts.lost else facts.all_done_at
+    for delivery in facts.once(deliveries_of) if counts.lost else ():
+        is_deleted = delivery.acked_early or delivery.end in (Kind.ACKNOWLEDGED, Kind.REJECTED)
+        if delivery.ended is None or not (delivery.result and is_deleted):
+            return inf
+        last_end = max(last_end, delivery.ended)
+    return last_end or inf
+
+
+def _moment(facts: RunFacts, departure: Departure) -> tuple[Moment | None, int]:
+    """Return how far the worker had got, and the number of tasks that this refers to."""
     record = facts.records[departure.worker]
     if departure.dropped_ack or departure.closure or (record.work_hidden and not record.foreign):
-        return ""
-    own = pronouns(departure.worker)
+        return None, 0
     number = facts.ledger.workers.index(departure.worker)
     earlier = [
         delivery
@@ -138,77 +141,65 @@ def _moment(facts: RunFacts, departure: Departure) -> str:
         if delivery.worker == number and delivery.delivered <= departure.time
     ]
     if not earlier:
-        return f" before {own.they} had received any tasks"
+        return Moment.NO_DELIVERIES, 0
     if record.foreign:
         acks = sum(delivery.end == Kind.ACKNOWLEDGED for delivery in earlier)
-        if not acks:
-            return f" before {own.they} had sent any acks"
-        return f" after {own.they} had acknowledged {plural(acks, 'task')}"
+        return Moment.AFTER_ACKS if acks else Moment.NO_ACKS, acks
     started = [
         delivery
         for delivery in earlier
         if delivery.started is not None and delivery.started <= departure.time
     ]
     if not started:
-        return f" before {own.they} had started any tasks"
+        return Moment.NO_STARTS, 0
     running = sum(delivery.started is not None and not delivery.result for delivery in departure.held)
     if running and facts.conditions.any_pool([departure.worker]):
-        return f" while {own.they} was processing {plural(running, 'task')}"
+        return Moment.WHILE_PROCESSING, running
     last = started[-1]
     is_running = not last.result and last in departure.held
     if last.mode.probed:  # its work can outlast its channel and its connection
         is_running = last.ended is None or last.ended >= departure.time
-    when = "during" if is_running else "after"
-    noun = "task" if len({delivery.task for delivery in started}) == len(started) else "attempt"
-    return f" {when} {own.their} {ordinal(len(started))} {noun}"
+    if len({delivery.task for delivery in started}) == len(started):
+        return Moment.DURING_TASK if is_running else Moment.AFTER_TASK, len(started)
+    return Moment.DURING_ATTEMPT if is_running else Moment.AFTER_ATTEMPT, len(started)
 
 
 def _common_task(facts: RunFacts, departures: Sequence[Departure]) -> str:
-    """Return which task was the oldest unacknowledged one at each of these departures, if it was always the same."""
-    if any(
-        not departure.held or departure.action or departure.kind is not Kind.CRASHED
-        for departure in departures
-    ):
-        return ""
-    trails = trails_behind(facts, [departure.held[0] for departure in departures])
-    return f" while holding {words_for(facts, trails)}" if len(trails) == 1 else ""
+    """Return the label of the oldest unacknowledged task at each of these crashes, if it was always the same."""
+    tasks = set()
+    for departure in departures:
+        if not departure.held or departure.action or departure.kind is not Kind.CRASHED:
+            return ""
+        tasks.add(departure.held[0].task)
+    return facts.ledger.label(facts.ledger.task_id(tasks.pop())) if len(tasks) == 1 else ""
 
 
-def _other_faults(facts: RunFacts) -> Iterator[Clause]:
-    told = {(departure.action, departure.worker) for departure in facts.once(departures_of)}
-    departed = {departure.worker for departure in notable_departures(facts)}
-    hits: defaultdict[str, dict[str, float]] = defaultdict(dict)
-    for time, what, client in facts.ledger.actions:
+def _other_faults(facts: RunFacts) -> Iterator[Timed]:
+    departures = facts.once(departures_of) if any_departures(facts) else []
+    told = {(departure.action, departure.worker) for departure in departures}
+    hits: defaultdict[Action | Mishap, dict[str, float]] = defaultdict(dict)
+    for time, action, client in facts.ledger.actions:
         # A scaler's new process is recorded as a restart of the one whose name it takes over.
-        if what is Action.RESTART and client in facts.workers and facts.scaling is None:
-            who = pronouns(client).them if departed == {client} and not facts.outages else "{who}"
-            hits[f"the lab restarted {who}"].setdefault(client, time)
-        elif what in _OTHER_ACTIONS and (what, client) not in told:
-            hits[_OTHER_ACTIONS[what]].setdefault(client, time)
-        elif what in (Action.CUT, Action.DISCONNECT, Action.DROP_CONFIRM) and client not in facts.records:
-            hits[_BY_THE_LAB[what]].setdefault(client, time)
+        is_restart = action is Action.RESTART and client in facts.workers and facts.scaling is None
+        is_untold = action in _OTHER_ACTIONS and (action is Action.END_LOOP or (action, client) not in told)
+        hit_a_publisher = action in _CUTS and client not in facts.records
+        if is_restart or is_untold or hit_a_publisher:
+            hits[action].setdefault(client, time)
     for deed in facts.interventions:
         if deed.action is Action.KILL and deed.effect is None:
             # The tap can record the end of a connection that it had already doomed a moment after the kill.
-            ends = [left.time for left in facts.once(departures_of) if left.worker == deed.client]
-            hits[_BY_THE_LAB[deed.action]].setdefault(
-                deed.client, nextafter(max([deed.time, *ends[:1]]), inf)
-            )
+            ends = [left.time for left in departures if left.worker == deed.client]
+            hits[deed.action].setdefault(deed.client, nextafter(max([deed.time, *ends[:1]]), inf))
     for event in facts.ledger.events({Kind.PAUSED}):
-        hits["the lab froze {who}"].setdefault(event.worker or "", event.time)
+        hits[Mishap.FROZEN].setdefault(event.worker or "", event.time)
     for fault in facts.faults:
         if (factor := speed_factor(fault.kind)) != 1:
-            template = "the lab slowed {who} down" if factor < 1 else "the lab sped {who} up"
-            hits[template].setdefault(fault.worker, (facts.first_task or 0.0) + fault.after)
-    for template, moments in hits.items():
-        yield min(moments.values()), _filled_in(template, set(moments))
-
-
-def missed_crashes(facts: RunFacts) -> Iterator[str]:
-    """Yield a sentence if a worker was set to crash during a task that it never started."""
-    departed = {departure.worker for departure in notable_departures(facts)}
-    for worker, number in facts.conditions.planned_crashes.items():
-        if worker not in departed and worker in facts.records and facts.records[worker].delivered < number:
-            own = pronouns(worker)
-            yield f"{name(worker)} didn't crash, because {own.they} never received {own.their} {ordinal(number)} task"
-            return
+            change = Mishap.SLOWED if factor < 1 else Mishap.SPED_UP
+            hits[change].setdefault(fault.worker, (facts.first_task or 0.0) + fault.after)
+    for what, moments in hits.items():
+        time = min(moments.values())
+        is_disruption = what in (Action.KILL, Action.END_LOOP)
+        yield (
+            time,
+            Disturbance(what, tuple(moments), is_disruption=is_disruption, is_late=time > facts.all_done_at),
+        )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labkit.results.account import ending_of
 from labkit.results.explanation import (
     dispatch_causes,
     leftover_causes,
@@ -10,11 +11,11 @@ from labkit.results.explanation import (
     scaler_causes,
     surprises,
 )
-from labkit.results.explanation.disturbances import disturbances, missed_crashes
-from labkit.results.explanation.ending import ending
+from labkit.results.explanation.disturbances import disturbances_of, missed_crashes
 from labkit.results.explanation.wording import sentence_case
 from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
+from labkit.results.intervention_text import joined
 
 MAX_SENTENCES = 4  # not counting the surprises, which are never left out
 # In the order in which they are told. If there are too many, those at the end are left out.
@@ -73,25 +74,14 @@ def _causes(facts: RunFacts) -> list[Finding | str]:
 
 def _opening(facts: RunFacts, room: int) -> list[str]:
     """Return what happened as one sentence, or as two if it is a lot and there is ``room`` for them."""
-    events = disturbances(facts)
-    outcome = ending(facts)
+    events = [disturbance.text() for disturbance in disturbances_of(facts)]
+    ending = ending_of(facts)
+    outcome = ending.text()
     if not events:
         return [sentence_case(outcome)]
     if len(events) == 1 and " and " not in events[0] + outcome:
-        is_unharmed = facts.counts.done == facts.counts.total > 0 and not facts.only_skipped
-        return [f"{sentence_case(events[0])}, {'but' if is_unharmed else 'and'} {outcome}"]
-    story = sentence_case(_joined(events))
+        return [f"{sentence_case(events[0])}, {'but' if ending.is_complete else 'and'} {outcome}"]
+    story = sentence_case(joined(events))
     if room > 1:
         return [story, f"In the end, {outcome}"]
     return [f"{story}; in the end, {outcome}"]
-
-
-def _joined(events: list[str]) -> str:
-    """Join the clauses, and name their subject only once if it is always the lab."""
-    subject = "the lab "
-    if all(event.startswith(subject) for event in events):
-        events = [events[0], *(event.removeprefix(subject) for event in events[1:])]
-    *earlier, last = events
-    if not earlier:
-        return last
-    return ", ".join([*earlier, f"and {last}"])

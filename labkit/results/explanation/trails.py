@@ -11,7 +11,7 @@ from math import inf
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.events import QUEUE_GONE
 from labkit.ledger.routing import DEFAULT_DELIVERY_LIMIT, QueueSettings
-from labkit.ledger.task_states import DISCONNECTS
+from labkit.ledger.task_states import DISCONNECTS, WAITING
 from labkit.ledger.worker_record import Delivery
 from labkit.results.explanation.departures import deliveries_of, departures_of
 from labkit.results.explanation.wording import TaskWords
@@ -87,12 +87,31 @@ def trails_of(facts: RunFacts) -> list[Trail]:
     trails = list(by_id.values())
     for delivery in facts.once(deliveries_of):
         trails[delivery.task].deliveries.append(delivery)
-    # A run that was saved by an earlier release includes the requeuing that the lab's cleanup caused.
-    for departure in facts.once(departures_of):
-        for delivery in departure.held if departure.is_cleanup else ():
-            if trails[delivery.task].outcome is Outcome.WAITING:
-                trails[delivery.task].outcome = Outcome.IN_FLIGHT
+    for task in facts.once(held_until_cleanup):
+        trails[task].outcome = Outcome.IN_FLIGHT
     return trails
+
+
+def any_departures(facts: RunFacts) -> bool:
+    """Return False if no worker lost a connection, a channel or a consumer. This is much faster than listing them."""
+    return bool(facts.ledger.closures()) or any(facts.ledger.events(set(map(Kind, DISCONNECTS))))
+
+
+def held_until_cleanup(facts: RunFacts) -> set[int]:
+    """Return the numbers of the tasks that only the lab's cleanup put back in their queue.
+
+    There are none if the record says when the cleanup began, because the facts then end before it.
+    """
+    if facts.ledger.cleanup is not None or not facts.counts.waiting:
+        return set()
+    if not any(record.state in ("stopped", "reconnecting") for record in facts.records.values()):
+        return set()
+    places = facts.ledger.task_columns()[0]
+    held: set[int] = set()
+    for departure in facts.once(departures_of):
+        if departure.is_cleanup:
+            held.update(delivery.task for delivery in departure.held)
+    return {task for task in held if places[task] == WAITING}
 
 
 def words_for(facts: RunFacts, trails: Iterable[Trail]) -> TaskWords:
