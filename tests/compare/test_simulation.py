@@ -1,39 +1,15 @@
 """A simulated comparison is measured like a race, says that it is simulated, and refuses what it would get wrong."""
 
 import csv
-from dataclasses import astuple
 
 import numpy as np
 import pytest
 
 from labkit import Strategy, charts, tasks
-from labkit.bench.model_accuracy import random_scenario
 from labkit.compare import SCENARIOS, STRATEGIES, Comparison, Fault, Result, plan_comparison, simulate
 from labkit.errors import UsageError
-from labkit.results.facts import RunFacts
 from labkit.results.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload
-
-SHORTCUTS = (
-    *("counts", "tasks", "workers", "start", "first_task", "head_start", "downtime", "redelivered", "faults"),
-    *("outages", "done_word", "waits_are_known", "evidence", "was_busy", "disruptions", "connections"),
-    *("tasks_per_worker", "deliveries_per_worker"),
-)
-
-
-@pytest.mark.parametrize("seed", range(1, 21))
-def test_the_facts_of_a_replay_equal_those_of_its_record(seed):
-    (result,) = simulate(scenario=random_scenario(seed))
-    fast = result.facts
-    recorded = RunFacts(fast.ledger, result.run.about)
-    for name in SHORTCUTS:
-        assert getattr(fast, name) == getattr(recorded, name), name
-    for name in ("arrivals", "busy_seconds"):
-        assert getattr(fast, name) == pytest.approx(getattr(recorded, name)), name
-    for name in ("ready", "started", "finished", "total", "bursts"):
-        assert getattr(fast.times, name) == pytest.approx(getattr(recorded.times, name)), name
-    attempts = [sorted(astuple(span) for span in facts.attempts) for facts in (fast, recorded)]
-    assert attempts[0] == attempts[1]
 
 
 def test_a_verdict_and_its_chart_do_not_write_the_record():

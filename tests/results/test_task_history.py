@@ -7,6 +7,7 @@ from support.tapped_runs import ledger as foreign
 
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger, Outcome
+from labkit.ledger.lab_actions import Action, LabAction
 from labkit.results.run import Run
 from labkit.results.task_history import Entry, task_histories, task_history
 
@@ -263,3 +264,35 @@ def test_the_error_for_an_ambiguous_label_suggests_up_to_eight_ids():
     with pytest.raises(UsageError, match="9 tasks") as error:
         task_history(run, "5")
     assert error.value.do.endswith("'aaaaa7-5' or 'aaaaa8-5'.")
+
+
+def test_a_broker_restart_is_only_in_the_histories_of_unfinished_tasks():
+    ledger = foreign(
+        (0, "Ada", "on", "foreign 1"),
+        (1, "Ada", "to", 1),
+        (2, "Ada", "ack", 1),
+        (2, "Ada", "to", 2),
+        (4, None, "down"),
+        published=3,
+    )
+    ledger.actions = (LabAction(3.9, Action.RESTART_BROKER),)
+    histories = task_histories(ledger, ledger.task_ids())
+    assert [history.entries[-1].at for history in histories.values()] == [2, 4, 4]
+    assert "the lab" in histories["message#3"].entries[-1].what
+
+
+@pytest.mark.parametrize("by_lab", [True, False])
+def test_a_channel_that_the_lab_closed_comes_before_the_requeue_that_it_caused(by_lab):
+    ledger = Ledger.from_events(
+        [
+            (0.0, Kind.CONNECTED, None, "Ada", "foreign 1"),
+            (0.0, Kind.DELIVERED, "a", "Ada", None, 1),
+            (2.0, Kind.REQUEUED, "a", "Ada", "the broker closed the channel", 1),
+            (2.0, Kind.CHANNEL_CLOSED, None, "Ada", "406"),
+        ]
+    )
+    if by_lab:
+        ledger.actions = (LabAction(1.9, Action.CLOSE_CHANNEL, "Ada"),)
+    _, *causes, requeue = task_history(ledger, "a").entries
+    assert [(entry.at, entry.note, "the lab" in entry.what) for entry in causes] == [(2, "", True)] * by_lab
+    assert requeue.note == "the broker closed the channel"

@@ -1,0 +1,68 @@
+"""The facts that come straight from the model's replay are those that its record would give."""
+
+from dataclasses import astuple
+
+import pandas as pd
+import pytest
+
+from labkit import Strategy, tasks
+from labkit.bench.model_accuracy import random_scenario
+from labkit.compare import simulate
+from labkit.ledger import Kind
+from labkit.results.facts import RunFacts
+from labkit.results.run import Run
+
+SHORTCUTS = (
+    *("counts", "tasks", "workers", "start", "first_task", "head_start", "downtime", "redelivered", "faults"),
+    *("outages", "done_word", "waits_are_known", "evidence", "was_busy", "disruptions", "connections"),
+    *("tasks_per_worker", "deliveries_per_worker"),
+)
+
+
+@pytest.mark.parametrize("seed", range(1, 21))
+def test_the_facts_of_a_replay_equal_those_of_its_record(seed):
+    (result,) = simulate(scenario=random_scenario(seed))
+    fast = result.facts
+    recorded = RunFacts(fast.ledger, result.run.about)
+    for name in SHORTCUTS:
+        assert getattr(fast, name) == getattr(recorded, name), name
+    for name in ("arrivals", "busy_seconds"):
+        assert getattr(fast, name) == pytest.approx(getattr(recorded, name)), name
+    for name in ("ready", "started", "finished", "total", "bursts"):
+        assert getattr(fast.times, name) == pytest.approx(getattr(recorded.times, name)), name
+    attempts = [sorted(astuple(span) for span in facts.attempts) for facts in (fast, recorded)]
+    assert attempts[0] == attempts[1]
+
+
+def test_a_replay_times_its_bursts():
+    (result,) = simulate(
+        ["prefetch"], tasks.bursts(12, 4, 10, cost=1), workers=2, seconds_per_dot=0.5, overhead=0
+    )
+    recorded = RunFacts(result.facts.ledger, result.run.about)
+    assert result.facts.times.burst_tasks == recorded.times.burst_tasks
+    assert result.facts.times.bursts == pytest.approx([1.0] * 3)
+
+
+@pytest.mark.parametrize("per", ["task", "delivery"])
+def test_the_columns_of_a_replay_equal_those_of_its_record(per):
+    workload = [tasks.timed(cost, key="ab"[cost % 2], delay=0.01) for cost in (5, 1, 3, 2, 4, 1, 1)]
+    (result,) = simulate(["prefetch=2"], tasks.workload(workload), speeds=[1, 0.5])
+    recorded = Run("recorded", result.run.ledger, about=result.run.about)
+    frame = result.run.to_dataframe(per)
+    assert frame.out_of_order.any() if per == "task" else len(frame) == 7
+    pd.testing.assert_frame_equal(frame, recorded.to_dataframe(per))
+
+
+@pytest.mark.parametrize(
+    ("settings", "steps"),
+    [
+        ({}, [Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED]),
+        ({"ack_when": "before"}, [Kind.STARTED, Kind.ACKNOWLEDGED, Kind.FINISHED]),
+        ({"ack": "automatic"}, [Kind.STARTED, Kind.FINISHED]),
+    ],
+)
+def test_the_record_of_a_replay_has_each_ack_where_the_strategy_sends_it(settings, steps):
+    (result,) = simulate([Strategy(**settings)], [1], workers=1)
+    events = list(result.run.ledger.events())
+    assert [event.kind for event in events] == [Kind.CONNECTED, Kind.PUBLISHED, Kind.DELIVERED, *steps]
+    assert (events[0].time, events[0].worker) == (0, "worker-1")
