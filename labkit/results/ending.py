@@ -16,7 +16,7 @@ from labkit.results.finding import Finding
 from labkit.results.intervention_text import Disturbance, joined
 from labkit.results.phrases import capitalized
 
-# What the lab knows about a task that is over. A program can catch an error and carry on, so none of its tasks is "done".
+# What the lab knows about a task that is over. A program may have caught an error, so its tasks aren't "done".
 DONE = "done"  # one of the lab's own workers finished it
 ACKNOWLEDGED = "acknowledged"  # a program acknowledged it
 HANDLED = "handled"  # a program's callback returned, or the program printed that it had finished

@@ -15,7 +15,7 @@ from labkit.faults import FAULTS, find_fault
 from labkit.live.dispatch import Dispatch
 from labkit.live.faults import chosen_faults
 from labkit.playground import ScheduledFault
-from labkit.results.explanation.disturbances import disturbances
+from labkit.results.explanation.disturbances import disturbances_of
 from labkit.results.worker_activity import slower_workers
 from labkit.tap.fault_steps import checked_step
 
@@ -73,7 +73,7 @@ def test_a_new_speed_fault_needs_only_its_row(factor, model, monkeypatch):
         about = {"faults": [fault(name, "Ada", 0.5)], "workers": [{"name": "Ada", "speed": 2}]}
         run = scripted("run", workload(1, 1), [(1, "Ada", 0, 0, 1), (2, "Ada", 1, 1, 4)], **about).run
         facts = run.facts
-        return facts.plan, disturbances(facts), slower_workers(facts), Dispatch.of(run)
+        return facts.plan, disturbances_of(facts), slower_workers(facts), Dispatch.of(run)
 
     assert conclusions("new") == conclusions(model) != conclusions("cut")
     worker = SimpleNamespace(speed=2.0)

@@ -14,10 +14,10 @@ from labkit.errors import ProgramError, WaitTimeoutError
 from labkit.lab import completion
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.notices import NoticeKind
+from labkit.results.account import account_of
 from labkit.results.explanation.sentences import findings
 from labkit.results.explanation.surprise_findings import PrefetchWithAutoAck, SlowWorker
 from labkit.results.pace import difference_in_work
-from labkit.results.tally import Sightings, ending_of
 
 WORKER = """\
 import functools, os, threading, time
@@ -215,9 +215,9 @@ def test_a_kill_is_only_blamed_for_losses_that_it_could_have_caused(lab, start, 
     until(lambda: len(list(lab.ledger.events({Kind.ACKNOWLEDGED}))) == 2, "both acks")
     ben.kill()
     run = lab.finish()
-    ending = ending_of(run.facts, Sightings())
+    (kill,) = account_of(run.facts).disturbances
     assert run.counts.lost == 2
-    assert (len(ending.afterward), len(ending.interventions)) == (came_too_late, not came_too_late)
+    assert kill.is_late == came_too_late
 
 
 def test_progress_restarts_the_clock_of_a_stall(monkeypatch):

@@ -109,35 +109,40 @@ def lab_action(truth, how, who, moment):
     left(truth, how, who, moment)
 
 
-@claim(f"WHO (crashed|disconnected abruptly){MOMENT}")
+@claim(f"WHO (crashed|disconnected unexpectedly){MOMENT}")
 def crash(truth, who, verb, moment):
     assert (verb != "crashed") == truth.tapped
     left(truth, "crashed", who, moment)
 
 
-@claim("(?:the lab )?restarted RabbitMQ( after the last task was done)?")
+@claim("(?:the lab )?restarted RabbitMQ( after the last task)?")
 def restart(truth, is_late):
     assert truth.restarts
     times = [action.time for action in truth.actions if action.what.value == "restart broker"]
     assert not is_late or max(times) >= truth.last_finish
 
 
-FATE = "(?:processed but never acknowledged|processed|acknowledged|lost|dead-lettered|left in the queue)"
+FATE = "(done|acknowledged|lost|dead-lettered|still queued|still with)(?: a worker| workers)?"
+HANDLED = r"(?: \((?:(\d+) of them )?(handled) but not acknowledged\))?"
+SHARE = rf"(all \d+|both|the only|\d+)(?: of (\d+))?(?: tasks?)? (was|were) {FATE}{HANDLED}"
 
 
-@claim(
-    rf"(COUNT (?:of the (\d+) )?tasks? WORD {FATE}(?:(?:; the other|,| and) \w+ WORD {FATE})*)(?: in TIME)?"
-)
-def ending(truth, clause, _, total, time):
+@claim(rf"({SHARE}(?:(?:,| and) {SHARE})*)(?: in TIME)?")
+def ending(truth, clause, *groups):
     expected = Counter(truth.fates.values())
-    expected["left in the queue"] = len(truth.ready)
-    expected["processed but never acknowledged"] = len(truth.held())
-    expected["acknowledged" if truth.tapped else "processed"] = len(truth.costs) - expected.total()
-    parts = re.findall(rf"(\w+) (?:of the \d+ )?(?:tasks? )?(was|were) ({FATE})", clause)
-    assert {fate: number(count) for count, _, fate in parts} == +expected
-    assert all((verb == "was") == (number(count) == 1) for count, verb, _ in parts)
-    assert total is None or int(total) == len(truth.costs)
-    if time:
+    expected["still queued"] = len(truth.ready)
+    expected["still with"] = len(truth.held())
+    expected["acknowledged" if truth.tapped else "done"] = len(truth.costs) - expected.total()
+    tasks_in = {"still queued": truth.ready, "still with": [task for task, _ in truth.held()]}
+    shown = {}
+    for count, total, verb, fate, some, handled in re.findall(SHARE, clause, re.IGNORECASE):
+        shown[fate] = number(count.removesuffix(" only"))
+        assert (verb == "was") == (shown[fate] == 1)
+        assert not total or int(total) == len(truth.costs)
+        finished = 0 if truth.tapped else sum(truth.finished[task] > 0 for task in tasks_in.get(fate, ()))
+        assert finished == (int(some or shown[fate]) if handled else 0)
+    assert shown == +expected
+    if time := groups[-1]:
         same_time(time, truth.last_finish - 1)
 
 
