@@ -74,7 +74,7 @@ def sentences(verdict: Verdict) -> Iterator[Sentence]:
     if len(faults_with_victims(results)) > 1 or not first_outage(results):
         for text in _faults(results):
             yield Sentence(text, Priority.EVIDENCE if verdict.unfair else Priority.CONTEXT)
-    yield from map(Sentence, _chance_warnings(verdict))
+    yield from _chance_warnings(verdict)
     yield from map(Sentence, _measurement_warnings(verdict))
     yield from (Sentence(text, Priority.CONTEXT) for text in _context(verdict))
     if len(results) > 1:
@@ -137,13 +137,14 @@ def _outage(results: Sequence[Result]) -> Iterator[Sentence]:
             yield Sentence("Waits leave out any time that the producer spent reconnecting")
 
 
-def _chance_warnings(verdict: Verdict) -> Iterator[str]:
+def _chance_warnings(verdict: Verdict) -> Iterator[Sentence]:
     """Yield why another run may differ. The sentence about a lead says itself that it may be chance."""
     if len(verdict.winners) > 1 and is_random(verdict.winners):
-        yield "The tie may be chance"
+        yield Sentence("The tie may be chance")
     if _may_be_timing(verdict.results):
-        yield "A duplicate depends on a fault's exact timing, so another run may differ"
-    yield scaler_warning(verdict)
+        text = "A duplicate depends on a fault's exact timing, so another run may differ"
+        yield Sentence(text, gist="Another run may differ")
+    yield Sentence(scaler_warning(verdict), gist="The lead may not hold in another run")
 
 
 def _may_be_timing(results: Sequence[Result]) -> bool:

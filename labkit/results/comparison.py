@@ -21,7 +21,7 @@ from labkit.results import (
     verdict_text,
 )
 from labkit.results.circumstances import about_text
-from labkit.results.comparison_layout import WIDTH
+from labkit.results.comparison_layout import WIDTH as WIDTH
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result as Result
 from labkit.results.verdict import Verdict

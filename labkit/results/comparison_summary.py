@@ -6,7 +6,7 @@ from itertools import product
 
 from labkit.results.answer import answer_of
 from labkit.results.comparison_table import Row, other_differences, rows
-from labkit.results.measures import TOTAL_TIME, WORKER_SECONDS, Measure, group_measure, largest_cost
+from labkit.results.measures import TOTAL_TIME, WORKER_SECONDS, Measure, largest_cost
 from labkit.results.verdict import Verdict
 
 # Shown unless they are zero for every strategy
@@ -52,7 +52,7 @@ def _other_measures(verdict: Verdict) -> list[Measure]:
     if lead := answer_of(verdict).lead:
         measures.append(largest_cost(lead.better, lead.worse, verdict.groups))
     if verdict.scaler_and_fixed_team:
-        measures.append(group_measure("p95", verdict.results, verdict.groups[0] if verdict.groups else None))
+        measures.append(verdict.tail_wait)
     pairs = list(product(verdict.winners, verdict.complete))
     measures += [verdict.advantage(winner, other) for winner, other in pairs]
     measures += verdict.measures

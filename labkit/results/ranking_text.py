@@ -22,6 +22,7 @@ from labkit.results.word_budget import Priority, Sentence
 
 MAX_WINNERS_NAMED = 2  # in a headline
 MAY_BE_CHANCE = "; the difference may be chance"
+WHICH_MAY_BE_CHANCE = ", which may be chance"
 CANNOT_TELL = "the lab can't tell which strategy is better"
 TRADE_OFF = "That's a trade-off"
 TIE = "It's a tie"
@@ -72,9 +73,6 @@ def cause(verdict: Verdict, lead: Lead) -> Sentence:
         return worded(failure_causes.of_disorder(worse))
     if worse.facts.scaling is not None:
         return worded(scaling_causes.of_scaling(worse))
-    # Whoever races a scaler against fixed teams knows that the smaller team has fewer workers.
-    if worse.slots < better.slots and any(result.facts.scaling for result in verdict.results):
-        return Sentence("")
     return worded(timing_causes.of_difference(measure, better, worse))
 
 
@@ -98,16 +96,18 @@ def _single(verdict: Verdict, measure: Measure) -> Sentence:
 
 
 def _win(verdict: Verdict, answer: Answer, lead: Lead) -> Iterator[Sentence]:
-    finding = _win_text(verdict, lead, answer.decider)
     close = close_rivals(verdict)
+    decider = answer.decider
+    is_decider_close = decider is not None and len(close) == 1 and close[0] is decider.worse
+    finding = _win_text(verdict, lead, _decider_text(verdict, decider, is_close=is_decider_close))
     if lead.worse.is_among(close):
         finding += MAY_BE_CHANCE
-    elif close:
+    elif close and not is_decider_close:
         finding += f"; the lead over {names(close)} may be chance"
     has_duplicates = any(result.done_twice for result in verdict.results)
     if _is_reassuring(verdict) and not has_duplicates:
         finding = f"Nothing was lost. {finding}"
-    yield Sentence(finding)
+    yield Sentence(finding, gist=f"{names(verdict.winners)} did best{WHICH_MAY_BE_CHANCE if close else ''}")
     yield cause(verdict, lead)
     yield _price(verdict, lead, names_rival=answer.decider is not None)
     everyone = names(verdict.winners)
@@ -115,17 +115,24 @@ def _win(verdict: Verdict, answer: Answer, lead: Lead) -> Iterator[Sentence]:
         yield Sentence(f"The tie is between {everyone}", Priority.CONTEXT)
 
 
-def _win_text(verdict: Verdict, lead: Lead, decider: Lead | None) -> str:
-    """Return who won against whom, and on which other measure, if the first leaves a runner-up level with them."""
+def _decider_text(verdict: Verdict, decider: Lead | None, *, is_close: bool) -> str:
+    """Return the clause, including its comma, that says on which measure the runner-up lost; "" if there is none."""
+    if decider is None:
+        return ""
+    measure, best, runner_up = decider
+    are_all_ahead = all(measure.beats(winner, runner_up) for winner in verdict.winners)
+    who = "" if are_all_ahead else f"{quoted(best.name)} "
+    return (
+        f", and {who}beat {quoted(runner_up.name)} on {measure.noun}{WHICH_MAY_BE_CHANCE if is_close else ''}"
+    )
+
+
+def _win_text(verdict: Verdict, lead: Lead, also: str) -> str:
+    """Return who won against whom. The clause ``also`` follows what the winners did."""
     measure, best, loser = lead
     winners = verdict.winners
     subject = names(winners) if len(winners) <= MAX_WINNERS_NAMED else f"{len(winners)} strategies"
     value = _shared_value(measure, winners)
-    also = ""
-    if decider is not None:
-        are_all_ahead = all(decider.measure.beats(winner, decider.worse) for winner in winners)
-        who = "" if are_all_ahead else f"{quoted(best.name)} "
-        also = f", and {who}beat {quoted(decider.worse.name)} on {decider.measure.noun}"
     if measure is DUPLICATES:
         return f"{subject} did best, with {'fewer' if best.done_twice else 'no'} duplicates{also}"
     if isinstance(measure, Count):
@@ -176,8 +183,8 @@ def _trade_off(verdict: Verdict, trade_off: TradeOff, lead: Lead) -> Iterator[Se
         yield Sentence(f"There's a trade-off between the two leaders{caveat}")
         yield Sentence(finding, Priority.PRICE)
         return
-    yield Sentence(finding + caveat)
-    yield Sentence(conclusion)
+    yield Sentence(finding + caveat, gist=f"No strategy did best on every measure{caveat}")
+    yield Sentence(conclusion, gist=TRADE_OFF)
     yield cause(verdict, lead)
     # The headline already has a price, so a second one matters only if it's about a group of tasks.
     if verdict.groups:

@@ -150,6 +150,11 @@ class Verdict:
             return None
         return self._best_of(scaled), self._best_of(fixed)
 
+    @property
+    def tail_wait(self) -> Measure:
+        """The p95 wait of the favored group, or of all tasks if there is none."""
+        return group_measure("p95", self.results, self.groups[0] if self.groups else None)
+
     def baseline_first(self, results: Sequence[Result]) -> list[Result]:
         """Return the results in their order, except that the baseline comes first."""
         return sorted(results, key=lambda result: result is not self.baseline)

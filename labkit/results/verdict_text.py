@@ -8,7 +8,7 @@ from labkit.base.words import plural
 from labkit.results import circumstances, failure_causes, ranking_text, scaling_causes
 from labkit.results.answer import Lead, answer_of, large_gap
 from labkit.results.circumstances import names
-from labkit.results.measures import DUPLICATES, TOTAL_TIME, WORKER_SECONDS, Count, Measure, group_measure
+from labkit.results.measures import DUPLICATES, TOTAL_TIME, WORKER_SECONDS, Count, Measure
 from labkit.results.notes import is_routine
 from labkit.results.phrases import SIMULATED, capitalized, quoted
 from labkit.results.ranking_text import CANNOT_TELL, TIE, TRADE_OFF, worded
@@ -233,24 +233,26 @@ def _with_duplicates(verdict: Verdict) -> Iterator[Sentence]:
 def _cost(verdict: Verdict) -> str:
     """Return the cost and the wait of a scaler next to a fixed team's, or else those of a cheaper strategy."""
     if pair := verdict.scaler_and_fixed_team:
-        favored = verdict.groups[0] if verdict.groups else None
-        return _cost_and_time(*pair, group_measure("p95", verdict.results, favored))
+        scaled, fixed = pair
+        return f"{quoted(scaled.name)} {_cost_and_time(scaled, fixed, verdict.tail_wait)}"
     if verdict.cheaper_rival is None:
         return ""
     leader, rival = verdict.cheaper_rival
-    lead = answer_of(verdict).lead
-    if lead is not None and lead.better is leader and lead.worse is rival:
-        # The ranking has their times.
-        bill = f"{WORKER_SECONDS.clause(rival)} instead of {WORKER_SECONDS.text(leader)}"
-        return f"{quoted(rival.name)} was cheaper: it {bill}"
     measure = verdict.advantage(leader, rival)
     if measure is None or isinstance(measure, Count):
         measure = TOTAL_TIME
-    return _cost_and_time(rival, leader, measure)
+    bill = _cost_and_time(rival, leader, measure)
+    lead = answer_of(verdict).lead
+    if lead is not None and lead.better is leader and lead.worse is rival:
+        # The ranking has their times.
+        bill = (
+            f"{WORKER_SECONDS.clause(rival)}, versus {WORKER_SECONDS.text(leader)} with {quoted(leader.name)}"
+        )
+    return f"{quoted(rival.name)} was cheaper: it {bill}"
 
 
 def _cost_and_time(result: Result, other: Result, measure: Measure) -> str:
     return (
-        f"{quoted(result.name)} {WORKER_SECONDS.clause(result)} and {measure.clause(result)}, versus"
-        f" {WORKER_SECONDS.text(other)} and {measure.text(other)} with {quoted(other.name)}"
+        f"{WORKER_SECONDS.clause(result)} and {measure.clause(result)}, versus {WORKER_SECONDS.text(other)} and"
+        f" {measure.text(other)} with {quoted(other.name)}"
     )

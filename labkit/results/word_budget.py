@@ -22,10 +22,17 @@ class Priority(IntEnum):
 
 
 class Sentence(NamedTuple):
-    """A sentence of a verdict, or two that belong together. ``text`` has no final period, and may be empty."""
+    """A sentence of a verdict, or two that belong together.
+
+    Attributes:
+        text: The sentence, whose final period is optional. An empty one is skipped.
+        priority: How much the verdict needs it.
+        gist: A shorter sentence that takes the place of a required one that doesn't fit, or "".
+    """
 
     text: str
     priority: Priority = Priority.REQUIRED
+    gist: str = ""
 
 
 def ended(text: str) -> str:
@@ -35,15 +42,18 @@ def ended(text: str) -> str:
 
 def within_budget(sentences: Sequence[Sentence]) -> list[str]:
     """Return the required sentences and as many others as fit, each once and in their original order."""
-    chosen: list[str] = []
-    for sentence in sorted(sentences, key=lambda sentence: sentence.priority):
+    # By position, so that a whole sentence can replace its gist
+    chosen = {
+        position: ended(sentence.gist or sentence.text)
+        for position, sentence in enumerate(sentences)
+        if sentence.text and sentence.priority is Priority.REQUIRED
+    }
+    for position, sentence in sorted(enumerate(sentences), key=lambda pair: pair[1].priority):
         text = ended(sentence.text)
-        if not sentence.text or text in chosen:
-            continue
-        if sentence.priority is Priority.REQUIRED or _fits(" ".join([*chosen, text])):
-            chosen.append(text)
-    in_order = dict.fromkeys(ended(sentence.text) for sentence in sentences)
-    return [text for text in in_order if text in chosen]
+        extended = {**chosen, position: text}
+        if sentence.text and text not in chosen.values() and _fits(" ".join(extended.values())):
+            chosen = extended
+    return [chosen[position] for position in sorted(chosen)]
 
 
 def _fits(text: str) -> bool:

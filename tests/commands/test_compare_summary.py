@@ -9,7 +9,6 @@ from support.simulated_runs import scripted, simulated, workload
 from labkit.commands.compare_output import print_plan, print_results, print_saved
 from labkit.compare import SCENARIOS, Comparison, plan_comparison, simulate
 from labkit.playground.banner import verdict_details
-from labkit.results import circumstances
 
 SCREEN_LINES = 24
 
@@ -50,20 +49,17 @@ def test_rows_that_show_harm_stay(capsys):
     )
     print_results(comparison)
     rows = shown_rows(comparison, capsys.readouterr().out)
-    assert rows == {"Done", "Lost", "Stranded", "Done twice", "Total time"}
+    assert rows == {"Done", "Lost", "Stranded", "Done twice", "Total time", "Tasks per worker"}
 
 
-@pytest.mark.parametrize("focus", [{}, {"focus": "time"}])
-def test_only_the_sentences_that_repeat_the_settings_are_left_out(capsys, focus):
-    about = {"speed_up": 10, "notes": ["The plugin was missing."], **focus}
+def test_the_command_prints_the_same_summary_as_python(capsys):
+    about = {"speed_up": 10, "notes": ["The plugin was missing."]}
     tasks = workload(3, 1, 3, 1)
     comparison = Comparison(tuple(simulated(f"team {size}", tasks, size, about=about) for size in (1, 2)))
     print_results(comparison)
-    printed = " ".join(capsys.readouterr().out.split())
-    sentences = list(circumstances.sentences(comparison.verdict, "programmer"))
-    assert len(sentences) >= 4
-    assert sum(sentence not in printed for sentence in sentences) == 1 + bool(focus)
-    assert "The plugin was missing." in printed and "10×" in printed
+    *printed, hint = capsys.readouterr().out.strip().splitlines()
+    assert printed == str(comparison).splitlines()[:-1] and hint.startswith("Add --details")
+    assert "The plugin was missing." in comparison.text and "10×" in comparison.text
 
 
 def test_saved_files_take_one_line_unless_details_are_wanted(tmp_path, capsys):

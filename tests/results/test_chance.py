@@ -5,7 +5,7 @@ from support.simulated_runs import fault, scripted, took, workload
 
 from labkit import tasks
 from labkit.compare import simulate
-from labkit.results import Comparison, verdict_text
+from labkit.results import Comparison
 
 pytestmark = pytest.mark.quick
 
@@ -17,7 +17,6 @@ def test_strategies_whose_order_depends_on_the_seed_always_get_the_caveat():
     for seed in range(30):
         comparison = simulate(["prefetch=2", "prefetch=3"], tasks.random(24, seed, 1, 30), 4)
         assert CAVEAT in (comparison.headline if len(comparison.winners) < 2 else comparison.text), seed
-        assert "--seeds 10" in comparison.text
         winners.add(tuple(result.name for result in comparison.winners))
     assert {("prefetch 2",), ("prefetch 3",)} <= winners
 
@@ -43,7 +42,6 @@ def test_only_random_runs_get_the_caveat(key):
 def test_a_clear_lead_over_the_baseline_does_not_vouch_for_a_narrow_one():
     comparison = took(6.0, 2.0, 2.4, about={"random_workload": True})
     assert comparison.headline.endswith(f"the lead over “c” {CAVEAT}")
-    assert "--seeds" not in verdict_text.text(comparison.verdict, "reader")
 
 
 def with_newcomer(name, shares, **about):

@@ -230,7 +230,7 @@ def test_a_table_lists_strategies_side_by_side_while_they_fit():
     assert done.startswith("Done ")
     assert header.endswith("c") and len(header) == len(rule)
     assert comparison.table(len(rule)).endswith(whole)
-    assert str(comparison).endswith(whole)
+    assert comparison.table().endswith(whole)
     headline, _, *tables = comparison.table(len(rule) - 1).split("\n\n")
     assert [table.splitlines()[0].split()[1:] for table in tables] == [["a", "b"], ["c"]]
     assert comparison.table(1).count("Strategy") == 3
@@ -240,11 +240,14 @@ def test_a_table_lists_strategies_side_by_side_while_they_fit():
 def test_a_notebook_shows_the_same_table_verdict_and_meanings():
     comparison = took(2.0, 3.0)
     page = BeautifulSoup(comparison._repr_html_(), "html.parser")
-    rows = [[cell.text for cell in row.find_all(["th", "td"])] for row in page.find_all("tr")]
-    assert rows == [["Strategy", "a", "b"], *([row.heading, *row.texts] for row in comparison.rows)]
+    summary, full = (
+        [[cell.text for cell in row.find_all(["th", "td"])] for row in table("tr")] for table in page("table")
+    )
+    assert summary == [["Strategy", "a", "b"], ["Total time", "2.00 s", "3.00 s"]]
+    assert full == [["Strategy", "a", "b"], *([row.heading, *row.texts] for row in comparison.rows)]
     assert page.table.find_next_sibling().text == comparison.text
     meanings = [f"{heading}: {meaning}" for heading, meaning in comparison.meanings.items()]
-    assert page.details.text == page.summary.text + "".join(meanings)
+    assert page.details.text == page.summary.text + page.details.table.text + "".join(meanings)
 
 
 def test_an_empty_comparison_has_no_baseline():

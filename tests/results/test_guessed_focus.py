@@ -6,7 +6,7 @@ import pytest
 
 from labkit import tasks
 from labkit.compare import simulate
-from labkit.results.comparison_summary import summary
+from labkit.results.comparison_layout import summary
 
 
 def compared(seed, keys, classes=("",), **options):
@@ -44,4 +44,4 @@ def test_a_guess_hides_no_measure_that_would_decide_another_goal(keys, classes):
             verdict = compared(seed, keys, classes, focus=focus).verdict
             for measure in verdict.measures:
                 if len(measure.leaders(verdict.results)) == 1:
-                    assert measure.heading in summary(guessed, 200), (seed, focus)
+                    assert measure.heading in summary(guessed.verdict, 200), (seed, focus)

@@ -8,7 +8,6 @@ from support.simulated_runs import fault, in_turns, scripted, simulated, took, w
 
 from labkit.ledger import Kind
 from labkit.results import Comparison
-from labkit.results.comparison_summary import summary
 
 pytestmark = pytest.mark.quick
 
@@ -117,7 +116,7 @@ def test_the_busiest_customers_are_those_that_build_up_a_backlog(specs, busiest)
     assert comparison.focus == "key"
     assert comparison.verdict.groups[1].labels == busiest
     assert winners(comparison) == ["fair"]
-    assert all(f"“{task.key}”" in comparison.text for task in tasks)
+    assert all(f"“{key}”" in comparison.text for key in busiest)
 
 
 @pytest.mark.parametrize(("small_tasks", "names"), [(18, ["fair"]), (19, [])])
@@ -136,14 +135,14 @@ def test_unlucky_tasks_decide_only_if_the_group_is_large_enough_for_a_percentile
     )
     comparison = Comparison((simulated("shared", tasks, 3), fair))
     assert winners(comparison) == names
-    cost = "the longest wait for the other customers rose from 2.0 s to 4.5 s."
+    cost = "the longest wait for the other customers was 4.5 s instead of 2.0 s."
     assert (cost if names else "95th-percentile wait of 4.") in comparison.text
 
 
 # The goal and the baseline.
 
 
-def test_the_verdict_says_which_goal_it_assumed_and_how_to_change_it():
+def test_the_verdict_says_which_goal_it_assumed():
     tasks = workload(
         *({"cost": [0.6, 0.05, 0.1][number % 3], "key": f"u{number % 4}"} for number in range(24))
     )
@@ -151,14 +150,10 @@ def test_the_verdict_says_which_goal_it_assumed_and_how_to_change_it():
     def verdict(about):
         return Comparison((simulated("a", tasks, 4, about=about), simulated("b", tasks, 1, about=about))).text
 
-    assert verdict({}).endswith(
-        "The lab assumed that the goal is to keep tasks with the same key in order, because several tasks share a key;"
-        ' to judge by time instead, use --focus time or focus="time".'
-    )
-    assert verdict({"focus": "time"}).endswith(
-        "The goal is to finish the work quickly; to choose another goal, use --focus or the focus argument."
-    )
-    assert "in order, because the focus “class” doesn't apply to these tasks;" in verdict({"focus": "class"})
+    guess = "Assumed goal: keep tasks with the same key in order."
+    assert verdict({}).endswith(guess)
+    assert "goal" not in verdict({"focus": "time"})
+    assert verdict({"focus": "class"}).endswith(f"The focus “class” doesn't apply to these tasks. {guess}")
 
 
 @pytest.mark.parametrize(
@@ -176,7 +171,6 @@ def test_the_winner_is_compared_with_the_baseline(baseline, headline):
     comparison = Comparison(tuple(result.from_run(result.run) for result in results))
     assert comparison.baseline is comparison[baseline or 0]
     assert comparison.headline == headline
-    assert f"The baseline is “{comparison.baseline.name}”." in comparison.text
 
 
 # When the lab can't tell.
@@ -243,7 +237,7 @@ def test_a_busy_computer_does_not_pick_a_winner(delays, about):
     assert comparison.headline == (
         "Between “calm” and “slowed”, the lab can't tell which strategy is better, because this computer was busy"
     )
-    assert "Try again when the load is lower. “alone” took 4.0 s." in comparison.text
+    assert "Try again when the load is lower." in comparison.text
     assert "may be longer than usual" not in comparison.text
 
 
@@ -254,7 +248,7 @@ def test_a_difference_that_the_load_cannot_explain_counts_on_a_busy_computer():
         (simulated("turns", tasks, 2, assign=in_turns(2), **options), simulated("fair", tasks, 2, **options))
     )
     assert winners(comparison) == ["fair"]
-    assert comparison.text.endswith("This computer was busy, so the times may be longer than usual.")
+    assert "This computer was busy, so the times may be longer than usual." in comparison.text
 
 
 def test_latency_and_polling_are_not_mistaken_for_load():
@@ -292,8 +286,8 @@ def test_a_run_whose_tasks_had_already_arrived_is_not_comparable(order):
     assert comparison.verdict.unfair
     assert comparison.text.startswith(
         "The lab can't tell which strategy is better, because their total times and waits aren't comparable. With"
-        " “early”, the clock started only after tasks had been arriving for 3.8 s, while “usual” had to wait for them."
-        " Use publish_first for all of the strategies or for none. The baseline"
+        " “early”, the clock started only after tasks had been arriving for 3.8 s. Use publish_first for all of the"
+        " strategies or for none."
     )
 
 
@@ -335,10 +329,10 @@ def test_waits_are_not_compared_if_a_worker_hides_when_it_starts_a_task():
     assert cells(comparison)["Longest wait"] == ("–", "1.8 s")
     assert cells(comparison)["p95 time to finish"] == ("2.8 s", "2.8 s")
     assert comparison.headline.startswith("It's a tie: the 95th-percentile time from publishing to finishing")
-    assert comparison.text.endswith(
-        "If the lab can't observe a worker directly, a task counts as finished once it is acknowledged. The lab can't"
-        " tell how long tasks waited at a worker that held several, so waits weren't compared."
-    )
+    assert (
+        "Some tasks count as finished only because they were acknowledged. Waits weren't compared, because the lab"
+        " couldn't see when some tasks started."
+    ) in comparison.text
 
 
 # Duplicates.
@@ -360,10 +354,10 @@ def test_duplicates_come_first_with_their_cause_whatever_the_focus():
     comparison = Comparison((with_duplicates("few", 2, 4.0), with_duplicates("many", 20, 4.0)))
     assert winners(comparison) == ["few"]
     assert comparison.text.startswith(
-        "The broker was killed after 1.0 s. “many” processed 20 tasks twice; “few” processed 2 tasks twice. The broker"
-        " was down for 0.91 s. With “many”, the broker hadn't yet stored 20 acknowledgements when it went down, so"
-        " RabbitMQ redelivered those tasks. “few” did best, with fewer duplicates. Both strategies took about 4.0 s"
+        "The broker was killed after 1.0 s. “many” processed 20 tasks twice; “few” processed 2 tasks twice."
     )
+    assert "20 acknowledgements" in comparison.text
+    assert "“few” did best, with fewer duplicates. The broker was down for 0.91 s." in comparison.text
 
 
 @pytest.mark.parametrize("fewer", [4, 24])
@@ -372,8 +366,7 @@ def test_a_faster_strategy_with_more_duplicates_never_wins(fewer):
     comparison = Comparison((*fast, with_duplicates("slow", fewer, 8.0)))
     assert winners(comparison) == []
     assert (
-        "“slow” had fewer duplicates, but took 8.0 s overall instead of 4.0 s with “a”. That's a trade-off, so there's"
-        " no overall winner."
+        "“slow” had fewer duplicates, but took 8.0 s overall instead of 4.0 s with “a”. That's a trade-off."
     ) in comparison.text
 
 
@@ -461,10 +454,10 @@ def test_the_verdict_says_that_shortest_first_starves_a_long_task(focus):
     in_order = simulated("a", tasks, 1, about={"focus": focus})
     comparison = Comparison((in_order, simulated("b", tasks, 1, prefer=lambda task: -task.cost)))
     assert winners(comparison) == ["b"]
-    assert "the longest wait rose from 5.0 s to 41 s" in comparison.text
-    assert "Longest wait" in summary(comparison, 80)
+    assert "the longest wait was 41 s instead of 5.0 s" in comparison.text
+    assert "Longest wait" in str(comparison)
 
 
 def test_a_winner_that_is_worse_at_nothing_has_no_cost():
     tasks = workload(*[1.0] * 6)
-    assert "cost" not in Comparison((simulated("a", tasks, 1), simulated("b", tasks, 2))).text
+    assert "however" not in Comparison((simulated("a", tasks, 1), simulated("b", tasks, 2))).text

@@ -18,8 +18,8 @@ BY_ORDER = {"focus": "order"}
 
 
 def findings(*results):
-    """Return the verdict up to the sentence that names the baseline."""
-    return Comparison(results).text.partition(" The baseline is")[0]
+    """Return the verdict without the goal that the lab assumed."""
+    return Comparison(results).text.partition(" Assumed goal:")[0]
 
 
 def named(names, result):
@@ -60,9 +60,7 @@ def test_missing_tasks_come_first(complete, losing, expected):
 
 def test_the_rest_are_ranked_even_if_the_baseline_lost_tasks():
     results = simulated("x", SIX, 3, lost=1), simulated("a", SIX, 2), simulated("b", SIX, 3)
-    assert findings(*results).endswith(
-        "all. Among those that finished, “b” finished first, in 2.0 s; “a” took 3.0 s."
-    )
+    assert findings(*results).endswith("all. “b” finished first, in 2.0 s; “a” took 3.0 s.")
 
 
 def test_a_task_whose_outcome_is_unknown_is_not_called_lost():
@@ -70,8 +68,8 @@ def test_a_task_whose_outcome_is_unknown_is_not_called_lost():
     assert findings(
         unknown, with_outcomes("b", Kind.DEAD_LETTERED), with_outcomes("c", Kind.LOST, Kind.VANISHED)
     ) == (
-        "No strategy is known to have finished every task. “a” left the outcome of 3 of 3 tasks unknown; “b” finished"
-        " only 0 of 3 tasks; “c” finished only 0 of 3 tasks and lost 1."
+        "No strategy is known to have finished every task. “a” left the outcome of 3 of 3 tasks unknown; “c” finished"
+        " only 0 of 3 tasks and lost 1."
     )
 
 
@@ -89,13 +87,12 @@ def test_a_single_strategy_has_no_baseline_and_no_goal():
     [
         (
             "ab",
-            "“a” and “b” cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. All 3 strategies"
-            " took between 29.1 s and 29.6 s overall.",
+            "“a” and “b” cut the 95th-percentile wait from 0.50 s with “x” to about 0 s.",
         ),
         (
             "abc",
             "3 strategies cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. The tie is"
-            " between “a”, “b” and “c”. All 4 strategies took between 29.1 s and 29.6 s overall.",
+            " between “a”, “b” and “c”.",
         ),
     ],
 )
@@ -111,16 +108,16 @@ def test_a_baseline_that_wins_does_not_cut_anything():
         simulated("c", STREAM, 1, fetch=0.9),
     )
     assert findings(*results).startswith("“a” kept the 95th-percentile wait to 0 s, versus 0.50 s with “b”. ")
-    assert findings(*results).endswith(" “c” had a 95th-percentile wait of 0.90 s.")
+    assert "“c”" not in findings(*results)
 
 
 def test_a_strategy_that_loses_only_on_a_tie_breaker_is_told_apart_from_one_that_is_slower():
     tasks = workload(2.0, 2.0, 0.5, 0.5, 0.5, 0.5)
     short_first = simulated("b", tasks, 2, prefer=lambda task: -task.cost)
     results = simulated("a", tasks, 1), short_first, simulated("c", tasks, 2)
-    assert findings(*results) == (
-        "“b” finished first, in 3.0 s; “a” took 6.0 s. “a” had only 1 worker, while “b” had 2. “c” took 3.0 s,"
-        " but had a longest wait of 2.5 s instead of 1.0 s."
+    assert (
+        findings(*results)
+        == "“b” finished first, in 3.0 s, and beat “c” on the longest wait; “a” took 6.0 s."
     )
 
 
@@ -128,21 +125,17 @@ def test_a_winner_that_was_slightly_slower_is_not_said_to_have_finished_first():
     tasks = workload(2.0, 2.0, 0.5, 0.5, 0.5, 0.5)
     short_first = simulated("b", tasks, 2, prefer=lambda task: -task.cost, overrun=0.01)
     results = [simulated("a", tasks, 1), simulated("c", tasks, 2), short_first]
-    assert Comparison(tuple(results)).headline == "“b” did best overall, taking 3.0 s; “a” took 6.0 s"
-    assert "“b” and “d” did best overall, taking about 3.0 s;" in findings(
-        *results, replace(short_first, name="d")
+    assert findings(*results, replace(short_first, name="d")).startswith(
+        "“b” and “d” took about 3.0 s, and beat “c” on the longest wait; “a” took 6.0 s."
     )
 
 
 def test_keeping_the_order_wins_if_it_takes_no_longer():
     overtaking = simulated("a", ORDERED, 2, about=BY_ORDER)
     in_order = simulated("b", ORDERED, 2, assign=lambda index, task: int(index == 2))
-    assert findings(overtaking, in_order) == (
-        "“b” kept every task in order, while “a” finished 1 task out of order. With “a”, tasks with the same key"
-        " went to"
-        " different workers, so worker-2 could finish task 2 before worker-1 had finished task 1. Going from “a” to “b”"
-        " came at a cost: the longest wait rose from 0.50 s to 1.0 s. Both strategies took about 1.5 s overall."
-    )
+    text = findings(overtaking, in_order)
+    assert text.startswith("“b” kept every task in order, while “a” finished 1 task out of order. With “a”, ")
+    assert text.endswith(" With “b”, however, the longest wait was 1.0 s instead of 0.50 s.")
 
 
 @pytest.mark.parametrize(
@@ -152,20 +145,19 @@ def test_keeping_the_order_wins_if_it_takes_no_longer():
             ORDERED,
             2,
             BY_ORDER,
-            "It's a tie: both strategies finished about 1 task out of order. They took about 1.5 s overall.",
+            "It's a tie: both strategies finished about 1 task out of order.",
         ),
         (
             ORDERED,
             1,
             BY_ORDER,
-            "It's a tie: both strategies kept every task in order. They took about 2.5 s overall. The workers",
+            "It's a tie: both strategies kept every task in order. The workers",
         ),
         (
             STREAM,
             1,
             {},
-            "It's a tie: the 95th-percentile wait was about 0 s with both strategies. They took about 29.1 s"
-            " overall. A worker",
+            "It's a tie: the 95th-percentile wait was about 0 s with both strategies. A worker",
         ),
         (
             SIX,
@@ -181,26 +173,21 @@ def test_a_tie_is_described_by_what_the_comparison_is_about(tasks, workers, abou
 
 def test_a_trade_off_gives_its_gain_against_the_baseline():
     prefetch, priority, reserved = simulated_runs.short_behind_long()
-    assert findings(prefetch, priority, reserved) == (
+    text = findings(prefetch, priority, reserved)
+    assert text.startswith(
         "“reserved workers” cut the median wait for short tasks from 1.6 s with “prefetch 1” to 0 s, but took 4.0 s"
-        " overall instead of 3.3 s. That's a trade-off, so there's no overall winner. With “prefetch 1”, task 42,"
-        " one of"
-        " the short tasks, waited 1.6 s while the workers were mostly busy with 8 long tasks. “priority queue” had a"
-        " median wait of 0.53 s for short tasks and took 3.3 s. Going from “prefetch 1” to “reserved workers”"
-        " came at a cost: the longest wait for long tasks rose from 2.0 s to 3.0 s."
+        " overall instead of 3.3 s. That's a trade-off. With “prefetch 1”, task 42"
     )
+    assert text.endswith("however, the longest wait for long tasks was 3.0 s instead of 2.0 s.")
     alone = simulated("alone", prefetch.facts.tasks, 1)
     assert findings(alone, prefetch, priority, reserved).startswith(
         "“reserved workers” cut the median wait for short tasks from 11.1 s with “alone” to 0 s, but took 4.0 s overall"
-        " instead of 3.3 s with “priority queue”. That's a trade-off with no overall winner, because “priority queue”"
-        " had a median wait of 0.53 s for short tasks. “alone” had only 1 worker, while “reserved workers” had 4."
+        " instead of 3.3 s with “priority queue”. That's a trade-off: “priority queue” had a median wait of 0.53 s for"
+        " short tasks."
     )
     assert findings(reserved, prefetch, priority, replace(reserved, name="again")).startswith(
         "“reserved workers” kept the median wait for short tasks to 0 s, versus 0.53 s with “priority queue”, but took"
-        " 4.0 s overall instead of 3.3 s. That's a trade-off, so there's no overall winner."
-    )
-    assert "; “again” didn't clearly differ from “reserved workers”." in findings(
-        prefetch, priority, reserved, replace(reserved, name="again")
+        " 4.0 s overall instead of 3.3 s. That's a trade-off."
     )
 
 
@@ -213,7 +200,7 @@ def test_a_faster_run_with_longer_waits_is_a_trade_off():
 
 
 def test_strategies_that_only_lose_to_each_other_leave_the_winner_unbeaten():
-    tasks = workload(*[{"cost": 0.1, "delay": 20.0}] * 2)
+    tasks = workload(0.1, 0.1, {"cost": 0.1, "delay": 20.0}, 0.1)
     times = {"a": (20.0, 2.15), "b": (20.6, 2.07), "c": (21.2, 2.0)}
     results = [
         replace(simulated(name, tasks, 1), makespan=total, bursts=(burst,))
@@ -226,13 +213,10 @@ def test_no_duplicates_beat_any():
     clean, duplicating, slow = took(2.0, 2.0, 3.0)
     duplicating = replace(duplicating, done_twice=1)
     assert findings(duplicating, clean) == (
-        "“b” processed 1 task twice; “a” had no duplicates. “a” did best, with no duplicates. Both strategies took"
-        " about"
-        " 2.0 s overall."
+        "“b” processed 1 task twice; “a” had no duplicates. “a” did best, with no duplicates."
     )
     assert findings(duplicating, slow, replace(duplicating, name="d")).endswith(
-        "“c” had no duplicates, but took 3.0 s overall instead of 2.0 s with “b”. That's a trade-off, so there's no"
-        " overall winner. “d” took 2.0 s."
+        "“c” had no duplicates, but took 3.0 s overall instead of 2.0 s with “b”. That's a trade-off."
     )
 
 
@@ -242,36 +226,30 @@ def test_no_duplicates_beat_any():
 @pytest.mark.parametrize(
     ("make", "goal"),
     [
-        (simulated_runs.uneven, "to finish the work quickly"),
-        (simulated_runs.crash, "to finish every task exactly once, because a worker or the broker went down"),
-        (simulated_runs.short_behind_long, "to start short tasks promptly, because the tasks have classes"),
-        (
-            simulated_runs.flood,
-            "to serve the other customers promptly, because most of the load comes from the busiest customer",
-        ),
+        (simulated_runs.uneven, "finish quickly"),
+        (simulated_runs.crash, "finish every task exactly once"),
+        (simulated_runs.short_behind_long, "start short tasks promptly"),
+        (simulated_runs.flood, "serve the other customers promptly"),
     ],
 )
-def test_an_assumed_goal_comes_with_its_reason(make, goal):
-    assert f"The lab assumed that the goal is {goal}; to " in make().text
+def test_an_assumed_goal_is_stated(make, goal):
+    assert make().text.endswith(f" Assumed goal: {goal}.")
 
 
 @pytest.mark.parametrize(
-    ("small", "expected"),
-    [
-        (["bakery"], "the other customer is “bakery”"),
-        (["", "bakery"], "the other customers are an unnamed one and “bakery”"),
-        ("abcde", "the other customers are “a”, “b”, “c” and 2 more"),
-    ],
+    ("keys", "expected"),
+    [(["a"], "customer is “a”"), (["", "a"], "customers are an unnamed one and “a”")],
 )
-def test_the_customers_in_each_group_are_named(small, expected):
-    assert f" The busiest customer is “megacorp”, and {expected}. " in simulated_runs.flood(small).text
+def test_the_busiest_customers_are_named(keys, expected):
+    tasks = workload(*({"cost": 1.0, "key": key} for key in [*keys * 10, "small"]))
+    assert f" The busiest {expected}." in Comparison((simulated("a", tasks, about={"focus": "key"}),)).text
 
 
 def test_faults_are_listed_in_order_and_in_the_workloads_own_time():
     faults = [fault("slow down", "worker-1", after) for after in (0.6, 0.05, 0.2, 0.3, 0.4, 0.5)]
     assert (
         " In every run, worker-1 slowed down after 0.50 s, worker-1 slowed down after 2.0 s, worker-1 slowed down after"
-        " 3.0 s, worker-1 slowed down after 4.0 s and 2 more. "
+        " 3.0 s and 3 more. "
     ) in took(2.0, 3.0, 4.0, about={"faults": faults, "speed_up": 10}).text
 
 
@@ -279,7 +257,7 @@ def test_faults_are_listed_in_order_and_in_the_workloads_own_time():
     ("speed_up", "expected"),
     [
         (1, "The broker was down for 2.0 s to 3.0 s."),
-        (100, "A restart can't be sped up, so the outage covered 200 s to 300 s of the workload's time."),
+        (100, "A restart can't be sped up, so the outage counts as 200 s to 300 s."),
     ],
 )
 def test_an_outage_is_given_in_the_workloads_own_time(speed_up, expected):
@@ -291,13 +269,13 @@ def test_an_outage_is_given_in_the_workloads_own_time(speed_up, expected):
 
 
 def test_caveats_and_notes_end_the_verdict():
-    about = {"speed_up": 2, "in_turn": "They took turns.", "notes": ["Really?", "Yes!", "No period"]}
-    assert took(2.0, 3.0, about=about, too_short=5).text.endswith(
-        " 5 of 6 tasks ran for less than 10 ms, so these times say more about this machine than about the strategies."
-        " The workload ran at 2× speed, and all times are converted back to its original speed. They took turns."
-        " Really?"
-        " Yes! No period."
+    about = {"speed_up": 2, "in_turn": "They took turns.", "notes": ["Really?", "No period"], "focus": "time"}
+    comparison = took(2.0, 3.0, about=about, too_short=5)
+    assert comparison.text.endswith(
+        " 5 of 6 tasks ran for under 10 ms, so these times mostly measure this machine. The workload ran at 2× speed,"
+        " and times are converted back. Really? No period."
     )
+    assert comparison.table().endswith("\n\nThey took turns.")
 
 
 @pytest.mark.parametrize(("after", "is_fair"), [(1.85, False), (1.95, True)])

@@ -148,7 +148,7 @@ def test_shorter_waits_at_the_price_of_more_total_time_are_a_trade_off():
 def test_shorter_waits_in_the_same_total_time_win_and_the_verdict_says_who_pays():
     comparison = simulated_runs.flood()
     assert winners(comparison) == ["queue per customer"]
-    assert "the busiest customer rose from 1.2 s to 1.5 s" in comparison.text
+    assert "the busiest customer was 1.5 s instead of 1.2 s" in comparison.text
 
 
 def test_keeping_order_at_the_price_of_total_time_is_a_trade_off():
@@ -158,7 +158,6 @@ def test_keeping_order_at_the_price_of_total_time_is_a_trade_off():
         "“queue per worker” kept every task in order, but took 2.9 s overall instead of 1.8 s with “prefetch 1”"
     )
     assert "“prefetch 1” finished 6 tasks out of order." in comparison.text
-    assert "“single active consumer” also kept every task in order, but took 6.8 s." in comparison.text
     assert winners(Comparison(comparison.results[1:])) == ["queue per worker"]
 
 
@@ -284,9 +283,9 @@ def test_turns_notes_and_doubts_are_mentioned_once_each():
         "They ran in turn.",
         "hashed the keys.",
         "at 20× speed",
-        "5 of 6 tasks ran for less",
+        "5 of 6 tasks ran for under",
     ):
-        assert comparison.text.count(sentence) == 1
+        assert " ".join(comparison.table().split()).count(sentence) == 1
 
 
 @pytest.mark.parametrize("junk", [None, 7, "x", [None, 7, {"after": "soon"}], {"a": []}])
