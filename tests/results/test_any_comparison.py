@@ -209,13 +209,13 @@ def unchecked_numbers(sentence, comparison, runs):
     def cost(name):
         return len(runs[name].workers) * runs[name].total() * runs[name].speed_up
 
-    def was_cheaper(rival, less, leader, more):
+    def was_cheaper(rival, less, more, leader):
         are_true = is_shown_as(less, "s", cost(rival)) and is_shown_as(more, "s", cost(leader))
         return are_true and cost(rival) < cost(leader)
 
     waiting = re.search(r"task (\d+)\b[^.]*? waited", sentence)
-    if costs := re.match(r"“(\w)” was cheaper: it used (\S+) .*, while “(\w)” used (\S+) ", sentence):
-        check(r"used \S+ worker-seconds?", lambda: was_cheaper(*costs.groups()))
+    if costs := re.match(r"“(\w)” was cheaper: it used (\S+) .*, versus (\S+) .*with “(\w)”", sentence):
+        check(r"used \S+ worker-seconds?|(?<=versus )\S+ (?:and )?", lambda: was_cheaper(*costs.groups()))
     check(r"mostly busy with (\d+)", lambda count: were_running(waiting[1], count))
     check(r"while (\d+) tasks? that had been published after", lambda count: went_first(waiting[1], count))
     check(rf"task (\d+)\b[^.]*? waited {TIME}", lambda label, *time: shows(*time, run.wait(task(label))))
@@ -259,6 +259,7 @@ def unchecked_numbers(sentence, comparison, runs):
         lambda *counts: [*map(int, counts)] == [sum(result.complete for result in comparison), len(runs)],
     )
     check(r"[Aa]ll (\d) strategies", lambda count: int(count) == len(runs))
+    check(r"Between (\d) strategies", lambda count: int(count) == len(comparison.verdict.doubt.results))
     check(r"(\d) strategies", lambda count: int(count) == len(comparison.winners))
     check(r"ran at ([\d,]+)× speed", lambda factor: int(factor.replace(",", "")) == comparison.speed_up)
     check(
@@ -315,9 +316,10 @@ def test_any_verdict_is_consistent_and_readable():
         if re.search("finished first|tied for first", text):
             fastest = min(result.makespan for result in verdict.complete)
             assert fastest in [result.makespan for result in comparison.winners], seed
-        for name, noun in re.findall(r"“(\w)” (?:each )?came close on (.+?), but", text):
+        for name, noun in re.findall(r", and beat “(\w)” on (the [\w -]+)", text):
             measure = next(measure for measure in verdict.all_measures if measure.noun == noun)
-            assert measure.value(comparison[name]) > min(map(measure.value, verdict.complete)), seed
+            assert all(measure.beats(winner, comparison[name]) for winner in comparison.winners), seed
+        assert len(text.split()) <= 80 and len(str(comparison).splitlines()) <= 30, seed
         reversed_order = Comparison(comparison.results[::-1])
         assert reversed_order.winners == comparison.winners[::-1], seed
         outcomes.add(verdict.doubt.reason if verdict.doubt else reasons.index(True))
@@ -335,7 +337,7 @@ def test_a_winner_never_hides_a_much_longer_wait():
             loser, winner = sorted(pair, key=lambda result: result.is_among(comparison.winners))
             if winner.longest_wait > 1.2 * loser.longest_wait + 0.1:
                 costly += 1
-                assert f"to “{winner.name}” came at a cost" in comparison.text, seed
+                assert f"With “{winner.name}”, however" in comparison.text, seed
     assert costly or len(SEEDS) < USUAL_SEEDS
 
 
@@ -376,10 +378,9 @@ def test_a_verdict_can_be_given_for_any_eventful_run():
         dice = random.Random(seed)
         tasks = comparison_for(seed)[0].facts.tasks
         comparison = Comparison(tuple(eventful_run(name, tasks, dice) for name in "abc"))
-        assert not re.search(
-            r"\b1 (tasks|strategies)|nan|None|  |\.\.|-\d", comparison.text.replace("--", "")
-        ), seed
+        assert not re.search(r"\b1 (tasks|strategies)|nan|None|  |\.\.|-\d", comparison.text), seed
         assert " ".join(str(comparison).split()).startswith(comparison.text)
+        assert len(comparison.text.split()) <= 80 and len(str(comparison).splitlines()) <= 30, seed
         fewest = min(result.done_twice for result in comparison)
         assert not comparison.winners or fewest in [result.done_twice for result in comparison.winners], seed
 

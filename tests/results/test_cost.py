@@ -146,9 +146,9 @@ def test_the_verdict_has_both_numbers_exactly_if_the_loser_is_cheaper(seconds, f
     is_trade = max(bills) > 1.05 * min(bills) and times[cheap] >= times[1 - cheap]
     assert [name for name, _ in sentences] == (["ab"[cheap]] if is_trade else [])
     for _, sentence in sentences:
-        assert re.findall(r"(\d+) worker-seconds", sentence) == [f"{bill:.0f}" for bill in sorted(bills)]
+        assert re.search(rf"used {min(bills):.0f} worker-seconds.*, versus {max(bills):.0f} ", sentence)
         for result in comparison:
-            assert times[0] == times[1] or f"took {result.facts.time_text(result.makespan)}" in sentence
+            assert result.facts.time_text(result.makespan) in comparison.text
 
 
 def test_scale_downs_leave_the_runs_comparable():

@@ -57,7 +57,7 @@ def test_a_result_survives_pickling_and_copying(name):
 def test_a_strategy_s_result_is_short_and_a_comparison_still_displays_its_table():
     comparison = Comparison.load(RACE)
     assert len(repr(comparison.winners)) < 200
-    assert pretty(comparison) == comparison.table()
+    assert pretty(comparison) == str(comparison)
     assert repr(pickle.loads(pickle.dumps(comparison.verdict)).winners) == repr(comparison.winners)
     assert pd.DataFrame(comparison).done.tolist() == [28] * 3
 
