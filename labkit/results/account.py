@@ -48,7 +48,7 @@ def account_of(facts: RunFacts, sightings: Sightings | None = None) -> Account:
     sightings = sightings or Sightings()
     ending = ending_of(facts, sightings)
     tally = tally_of(facts, sightings)
-    redelivered = list(_events_per_task(facts, Kind.REDELIVERED))
+    redelivered = list(_events_per_task(facts, Kind.REDELIVERED)) if facts.redelivered else []
     most_delivered, most_deliveries = _most_delivered(facts, redelivered)
     return Account(
         ending=ending,
@@ -125,6 +125,8 @@ def _events_per_task(facts: RunFacts, *wanted: Kind) -> Counter[int]:
 
 def _most_delivered(facts: RunFacts, redelivered: Sequence[int]) -> tuple[list[int], int]:
     """Return the task that kept coming back and its number of deliveries, or ([], 0) if there is none."""
+    if sum(facts.deliveries_per_worker.values()) <= facts.counts.done + facts.counts.in_flight:
+        return [], 0
     deliveries = _events_per_task(facts, Kind.DELIVERED, Kind.REDELIVERED)
     for task, count in deliveries.most_common(1):
         has_all_repeats = deliveries.total() - len(deliveries) == count - 1

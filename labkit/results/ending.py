@@ -210,18 +210,18 @@ class Account(Finding):
                 for name, count in self.shares.items()
             ]
             outcome += f": {listed(shares)}"
-        return _sentence(self.disturbances, outcome, [*self._details(), self.repeats()])
+        return _sentence(self.disturbances, outcome, [self._rejections(), *self._details(), self.repeats()])
 
     def headline(self) -> str:
         """Return a shorter account for a title, without the minor faults and the details."""
         disruptions = [disturbance for disturbance in self.disturbances if disturbance.is_disruption]
-        return _sentence(disruptions, self.ending.headline(), [self.repeats()])
+        return _sentence(disruptions, self.ending.headline(), [self._rejections(), self.repeats()])
 
     def repeats(self) -> str:
         """Return the most important thing about the tasks that came up more than once, or ""."""
         if self.done_twice.number:
             return f"{self.done_twice.were()} {self.ending.repeat_words}"
-        if self.most_deliveries:
+        if self.most_deliveries and not self.maybe_twice:
             return f"{self.most_delivered.were()} delivered {self.most_deliveries:,} times"
         if not self.redelivered.number:
             return ""
@@ -232,9 +232,10 @@ class Account(Finding):
             return f"{clause}, and {self.maybe_twice:,} may have been {HANDLED} twice"
         return clause
 
+    def _rejections(self) -> str:
+        return f"{self.rejected.were()} {REJECTED_WORDS} and discarded" if self.rejected.number else ""
+
     def _details(self) -> Iterator[str]:
-        if self.rejected.number:
-            yield f"{self.rejected.were()} {REJECTED_WORDS}"
         if self.retrying.number:
             yield f"{self.retrying.were()} {RETRYING_WORDS}"
         yield self.dead_end

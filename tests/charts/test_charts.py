@@ -507,7 +507,7 @@ def spans(chart, colour):
 
 def test_every_task_has_a_bar_with_its_number():
     chart = charts.timeline(even(2, 3))
-    assert chart.title == "2 workers processed 6 tasks in 1.5 s"
+    assert chart.title == "All 6 tasks were done in 1.5 s"
     assert spans(chart, colours.DONE) == sorted([(0, 0.5), (0.5, 1), (1, 1.5)] * 2)
     assert {str(number) for number in range(1, 7)} <= set(words(chart))
     assert chart.sentence == (
@@ -525,16 +525,15 @@ def test_an_idle_worker_is_in_the_title():
     builder = RunBuilder().joins("a", "b").published(4)
     builder.does("a", 1, 0.1, 2.1).does("a", 3, 2.1, 4.1).does("b", 2, 0.1, 0.3).does("b", 4, 0.3, 0.5)
     assert (
-        charts.timeline(builder.build()).title
-        == "2 workers processed 4 tasks in 4.0 s; b was idle 90% of the time"
+        charts.timeline(builder.build()).title == "All 4 tasks were done in 4.0 s; b was idle 90% of the time"
     )
     title = charts.timeline(builder.joins("c", "d").does("b", 5, 0.5, 4.0).build()).title
-    assert title == "2 of 4 workers processed 5 tasks in 4.0 s; c and d received no tasks"
+    assert title == "All 5 tasks were done in 4.0 s; c and d received no tasks"
 
 
 def test_the_title_does_not_credit_several_workers_with_a_single_task():
     builder = RunBuilder().joins("Ada", "Ben").published(1).does("Ada", 1, 0.1, 1.1)
-    assert charts.timeline(builder.build()).title == "Ada processed 1 task in 1.0 s; Ben received no tasks"
+    assert charts.timeline(builder.build()).title == "The only task was done in 1.0 s; Ben received no tasks"
 
 
 def test_a_chart_with_a_question_as_its_title_does_not_show_the_answer():
@@ -546,23 +545,32 @@ def test_a_chart_with_a_question_as_its_title_does_not_show_the_answer():
 
 def test_a_crash_with_manual_acks_shows_what_was_redelivered():
     chart = charts.timeline(crashed())
-    assert chart.title == "worker-2 crashed, but nothing was lost; 2 tasks were redelivered"
+    assert (
+        chart.title
+        == "After worker-2 crashed, all 6 tasks were done in 5.1 s; tasks 4 and 6 were redelivered"
+    )
     assert spans(chart, colours.REDELIVERED) == [(3.1, 4.1), (4.1, 5.1)]
     assert spans(chart, colours.VERMILLION) == [(0.6, 1.0)]
     assert {"done", "redelivered", "interrupted", "crash"} <= set(words(chart))
-    assert "worker-2 crashed at 1.0 s. Tasks 4 and 6 were redelivered. No task was lost." in chart.sentence
+    assert (
+        "worker-2 crashed at 1.0 s. All 6 tasks were done in 5.1 s. Tasks 4 and 6 were redelivered."
+        in chart.sentence
+    )
 
 
 def test_a_crash_with_automatic_acks_names_the_lost_tasks():
     chart = charts.timeline(crashed("automatic"))
-    assert chart.title == "worker-2 crashed, and 2 of 6 tasks were lost"
+    assert chart.title == "After worker-2 crashed, 2 of 6 tasks were lost"
     assert "tasks 4 and 6 lost" in words(chart)
     assert "Tasks 4 and 6 were lost." in chart.sentence
 
 
 def test_a_downtime_is_shaded_with_its_length():
     chart = charts.timeline(restarted())
-    assert chart.title == "The broker was down for 5.0 s, but no task was lost; 2 tasks were redelivered"
+    assert (
+        chart.title
+        == "After RabbitMQ went down, all 6 tasks were done in 8.2 s; tasks 3 and 4 were redelivered"
+    )
     shade = [patch for patch in chart.axes[0].patches if patch.get_hatch() == "\\\\"]
     assert [(round(one.get_x(), 2), round(one.get_x() + one.get_width(), 2)) for one in shade] == [(1, 6)]
     assert "broker down for 5.0 s" in words(chart)
@@ -574,7 +582,7 @@ def test_a_restart_without_workers_is_drawn_with_what_it_lost():
         RunBuilder().published(1).at(1.1, Kind.BROKER_DOWN).at(4.1, Kind.BROKER_UP).at(5, Kind.LOST, "r-1")
     )
     chart = charts.timeline(builder.build())
-    assert chart.title == "The broker was down for 3.0 s, and the only task was lost"
+    assert chart.title == "After RabbitMQ went down, the only task was lost"
     assert "broker down for 3.0 s" in words(chart) and "Task 1 was lost." in chart.sentence
 
 
@@ -583,7 +591,7 @@ def test_the_sentence_counts_tasks_done_twice_and_failed_attempts():
         RunBuilder().joins("a", "b").published(2).does("a", 1, 0.2, 0.8).does("b", 1, 0.9, 1.2, again=True)
     )
     chart = charts.timeline(builder.does("b", 2, 1.3, 1.6, how=Kind.FAILED).build())
-    assert "1 task was processed twice. 1 attempt failed." in chart.sentence
+    assert "Task 1 was done twice. 1 attempt failed." in chart.sentence
     assert spans(chart, colours.PURPLE) == [(1.2, 1.5)]
 
 
@@ -619,7 +627,7 @@ def test_no_number_lies_on_a_hatch():
 
 def test_workers_without_tasks_have_a_row():
     chart = charts.timeline(RunBuilder().joins("a", "b").build())
-    assert chart.title == "2 workers connected, but no task was started"
+    assert chart.title == "The lab didn't see any tasks"
     assert {"a", "b"} <= set(words(chart))
 
 
@@ -672,8 +680,8 @@ def test_the_title_says_that_unacknowledged_messages_grew_or_were_requeued():
     builder = ready((0.1, 0, 0), (1.1, 0, 10), (2.1, 0, 20), (3.1, 20, 0))
     chart = charts.backlog(builder.at(2.6, Kind.STOPPED, None, "w").build())
     assert chart.title == "20 unacknowledged messages went back to the queue"
-    assert {"w stopped", "20 ready", "0 unacknowledged"} <= set(words(chart))
-    assert chart.sentence.endswith(" w stopped at 2.5 s.")
+    assert {"w disconnected", "20 ready", "0 unacknowledged"} <= set(words(chart))
+    assert chart.sentence.endswith(" w disconnected at 2.5 s.")
     chart = charts.backlog(ready((0.1, 0, 0), (1.1, 0, 10), (2.1, 0, 20)).build())
     assert chart.title == "The unacknowledged count rose to 20 and stayed there"
 

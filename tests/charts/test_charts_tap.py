@@ -132,7 +132,6 @@ def test_the_timeline_distinguishes_a_killed_program_from_a_swallowed_acknowledg
         "Task 0 was redelivered, and the lab can't tell whether the work had already been done." in sentence
     )
     assert "crash" not in sentence
-    assert (
-        timeline_text.title(history_of_run)
-        == f"{name} disconnected unexpectedly; 1 task was redelivered twice and may have been processed twice"
-    )
+    title = timeline_text.title(history_of_run)
+    assert title.startswith(f"After {name} disconnected unexpectedly, and the lab dropped an ack")
+    assert title.endswith("task 0 was redelivered and may have been handled twice")

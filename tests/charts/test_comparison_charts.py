@@ -147,7 +147,7 @@ def test_a_timeline_of_plain_runs_does_not_call_an_incomplete_one_fast():
     stranding.ledger.record(Kind.CRASHED, None, "worker-1")
     chart = charts.timeline([complete, stranding])
     assert chart.title == "Not every task was finished with “queue per worker”"
-    assert "worker-1 crashed, and 5 of 24 tasks were left unfinished" in all_text(chart)
+    assert "After worker-1 crashed, 5 of 24 tasks were still queued" in all_text(chart)
 
 
 def test_a_title_never_separates_a_time_from_its_unit():

@@ -39,61 +39,63 @@ def tasks_of_two(*events):
 SAID = {
     "done elsewhere": (
         ledger_after(Kind.DONE_ELSEWHERE, Kind.DONE_ELSEWHERE),
-        "1 worker processed 1 task in 1.0 s; other consumers acknowledged 2 tasks",
-        "Tasks 2 and 3 were acknowledged by other consumers.",
+        "2 of 3 tasks were acknowledged elsewhere",
+        "Tasks 2 and 3 were acknowledged elsewhere.",
     ),
     "a crash, and a task with an unknown fate": (
         ledger_after(Kind.HANDED_OVER, crash=True),
-        "Ada crashed; the outcome of 1 task is unknown",
-        "Ada crashed at 1.1 s. Task 2 was delivered, but the outcome is unknown.",
+        "After Ada crashed, 1 of 2 tasks was handed over (outcome unknown)",
+        "Task 2 was handed over (outcome unknown).",
     ),
     "a crash, and nothing lost": (
         ledger_after(Kind.DONE_ELSEWHERE, crash=True),
-        "Ada crashed; other consumers acknowledged 1 task",
-        "No task was lost. Task 2 was acknowledged by other consumers.",
+        "After Ada crashed, 1 of 2 tasks was acknowledged elsewhere",
+        "Ada crashed at 1.1 s. 1 of 2 tasks was done and 1 was acknowledged elsewhere.",
     ),
     "a killed client": (
         tapped_runs.killed(),
-        "worker.py 2 disconnected unexpectedly; 1 task was redelivered",
+        "After worker.py 2 disconnected unexpectedly, all 4 tasks were acknowledged in 6.0 s; task #4 was redelivered",
         "In 6.0 s, worker.py acknowledged 3 tasks and was holding tasks 100% of the time; worker.py 2 acknowledged "
         "1 task and was holding tasks 100% of the time. worker.py 2 disconnected unexpectedly at 3.0 s. "
-        "Task #4 was redelivered, and the lab can't tell whether the work had already been done. "
-        "No task is known to have been lost.",
+        "All 4 tasks were acknowledged in 6.0 s. "
+        "Task #4 was redelivered, and the lab can't tell whether the work had already been done.",
     ),
     "a loop is one task": (
         tapped_runs.ledger(
             (0, "a", "on", "foreign"), (0, None, "publish", 1), (0.5, "a", "to", 1), (0.6, "a", "requeue", 1),
             *((n, "a", *event) for n in range(1, 51) for event in (("again", 1), ("requeue", 1))), (60, "a", "cut"),
         ),
-        "a's connection dropped; 1 task was redelivered 50 times",
+        "After a's connection dropped, the only task was still queued; task #1 was delivered 51 times",
         "a's connection dropped at 60 s (reason unknown).",
     ),
     "automatic acknowledgements prove nothing": (
         tapped_runs.handed_over(),
-        "auto.py disconnected unexpectedly; 1 task was redelivered; the outcome of 14 tasks is unknown",
+        "After auto.py disconnected unexpectedly, all 14 tasks were handed over (outcome unknown);"
+        " task #14 was redelivered",
         "auto.py received 14 tasks with auto-ack",
     ),
     "a swallowed acknowledgement": (
         tapped_runs.swallowed(),
-        "a.py's connection dropped; 1 task was redelivered and may have been processed twice",
+        "After the lab cut a.py's connection, both tasks were acknowledged in 3.2 s;"
+        " task #2 was redelivered and may have been handled twice",
         "Task #2 was redelivered, and the lab can't tell whether the work had already been done.",
     ),
     "a rejected task": (
         tapped_runs.ledger(
             (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "reject", 1), (2, "a", "crash"), published=1
         ),
-        "The only task was lost, and a disconnected unexpectedly",
+        "The only task was lost; task #1 was rejected and discarded; afterward, a disconnected unexpectedly",
         "Task #1 was lost. 1 delivery was rejected.",
     ),
     "nothing is acknowledged": (
         tapped_runs.forgetful(),
-        "No task was acknowledged in",
+        "1 of 2 tasks was still with a worker and 1 was still queued",
         "003.py acknowledged no tasks and was holding tasks 100% of the time.",
     ),
     "what a crashed client had": (
         tasks_of_two((1, "one", "crash"), (2, "two", "to", 7)),
-        "one disconnected unexpectedly; one had received 3 of the 7 tasks",
-        "one disconnected unexpectedly at",
+        "After one disconnected unexpectedly, all 7 tasks were handed over (outcome unknown)",
+        "one received 3 tasks with auto-ack",
     ),
     "a client leaves before it acknowledges": (
         tapped_runs.ledger(
@@ -101,13 +103,13 @@ SAID = {
             (0, "b", "to", 3), (1, "a", "ack", 1), (1.1, "a", "stop"), (2, "b", "ack", 3), (2, "b", "again", 2),
             (3, "b", "ack", 2), published=3,
         ),
-        "a stopped, and 1 task was redelivered",
-        "a stopped at 1.1 s. Task #2 was redelivered",
+        "After a disconnected, all 3 tasks were acknowledged in 3.0 s; task #2 was redelivered",
+        "a disconnected at 1.1 s.",
     ),
-    "the lab's clean-up": (tapped_runs.cleared_away(), "1 worker acknowledged 1 task in 2.0 s", "of the time."),
+    "the lab's clean-up": (tapped_runs.cleared_away(), "1 of 2 tasks was still with a worker", "of the time."),
     "workers of both kinds": (
         tapped_runs.two_at_once(),
-        "2 workers processed or acknowledged 4 tasks in 3.0 s",
+        "All 4 tasks were done or acknowledged in 3.0 s",
         "Ada processed 1 task and was busy 100% of the time; node acknowledged 3 tasks and was holding tasks",
     ),
     "a redelivery loop": (
@@ -116,7 +118,7 @@ SAID = {
             *((at + late, "ada", what, 1) for at in range(30) for late, what in ((0, "again"), (0.5, "requeue"))),
             published=5,
         ),
-        "Task #1 was delivered 30 times, and no task was completed",
+        "All 5 tasks were still queued; task #1 was delivered 30 times",
         "ada acknowledged no tasks",
     ),
 }  # fmt: skip
@@ -126,7 +128,7 @@ SAID = {
 def test_title_and_sentence_say_what_happened(name):
     ledger, title, said = SAID[name]
     found, text = texts_of(ledger)
-    assert found == title or title.endswith(" in") and found.startswith(title)
+    assert found == title
     assert said in text
 
 
@@ -172,8 +174,8 @@ def test_the_sentence_has_the_parallelism_that_the_acknowledgements_prove():
 def test_a_disconnected_worker_that_holds_tasks_is_shown_as_unknown_and_not_as_idle():
     chart = timeline(tapped_runs.outage())
     assert (
-        chart.title
-        == "The broker was down for 4.0 s; 3 tasks were redelivered and may have been processed twice"
+        chart.title == "After RabbitMQ went down, all 4 tasks were acknowledged in 9.0 s;"
+        " tasks #2, #3 and #4 were redelivered and may have been handled twice"
     )
     assert "Ada was disconnected from 1.5 s to 6.0 s while holding 3 tasks" in chart.sentence
     assert {"unknown", "disconnected, may still be working"} <= set(words(chart))
@@ -190,7 +192,7 @@ def test_a_worker_that_holds_nothing_during_an_outage_is_not_shown_as_unknown():
         published=1,
     )
     chart = timeline(ledger)
-    assert chart.title == "The broker was down for 3.0 s, but no task is known to have been lost"
+    assert chart.title == "The only task was acknowledged in 1.0 s; afterward, RabbitMQ went down"
     assert "unknown" not in words(chart)
 
 
@@ -198,12 +200,12 @@ def test_two_acknowledgements_are_not_called_done_twice():
     ledger = tapped_runs.ledger(
         (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "ack", 1), (1, "a", "again", 1), (2, "a", "ack", 1)
     )  # fmt: skip
-    assert texts_of(ledger)[1].endswith("1 task was acknowledged twice.")
+    assert texts_of(ledger)[1].endswith("Task #1 was acknowledged twice.")
 
 
 def test_a_worker_that_disconnects_at_the_end_is_not_mentioned():
     rows = (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "ack", 1), (1.1, "a", "stop")
-    assert "stopped" not in texts_of(tapped_runs.ledger(*rows, published=1))[1]
+    assert "disconnected" not in texts_of(tapped_runs.ledger(*rows, published=1))[1]
 
 
 def test_the_sentence_has_the_start_and_the_end_of_a_pause():
@@ -290,8 +292,11 @@ def test_a_task_that_two_workers_did_is_counted_once_and_called_done_twice():
     events += [(2.0, Kind.DISCONNECTED, None, "Ada", None), (4.0, Kind.ACKNOWLEDGED, "t-1", "Ben", None)]
     events.sort(key=lambda event: event[0])
     chart = timeline(Ledger.from_events(events))
-    assert chart.title == "Ada's connection dropped; 1 task was redelivered and processed twice"
-    assert chart.sentence.endswith("1 task was processed twice.")
+    assert (
+        chart.title
+        == "After Ada's connection dropped, the only task was done in 4.0 s; task 1 was done twice"
+    )
+    assert chart.sentence.endswith("Task 1 was done twice.")
 
 
 def test_a_task_that_three_workers_did_is_not_called_done_twice():
@@ -303,8 +308,8 @@ def test_a_task_that_three_workers_did_is_not_called_done_twice():
         ending = (Kind.ACKNOWLEDGED, "t-1") if name == "Cleo" else (Kind.DISCONNECTED, None)
         events.append((began + 2.5, *ending, name, None))
     chart = timeline(Ledger.from_events(events))
-    assert chart.title.endswith("processed more than once")
-    assert chart.sentence.endswith("1 task was processed more than once.")
+    assert chart.title.endswith("done more than once")
+    assert chart.sentence.endswith("Task 1 was done more than once.")
 
 
 def test_what_happened_before_the_first_task_is_on_no_chart():

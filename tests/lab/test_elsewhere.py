@@ -94,7 +94,7 @@ def test_finish_waits_for_unmonitored_consumers_and_counts_their_tasks_as_done_e
     assert (counts.done_elsewhere, counts.lost, counts.done, counts.handed_over) == (4, 0, 0, 0)
     assert counts.adds_up, run
     assert (run.ledger.depths.ready[classic], run.ledger.depths.ready[quorum]) == (0, 0)
-    assert "4 done elsewhere" in repr(run)
+    assert "4 acknowledged elsewhere" in repr(run)
 
 
 @pytest.mark.parametrize("quorum", [False, True])

@@ -24,7 +24,7 @@ def test_messages_that_were_never_acknowledged_stay_with_their_workers(lab, tmp_
         assert (facts.counts.in_flight, facts.counts.waiting, facts.counts.problems) == (6, 0, ())
         assert [record.state for record in facts.records.values()] == ["connected"] * 2
         assert not facts.ledger.actions
-        assert "6 in flight" in run.summary()
+        assert "6 still with" in run.summary()
         assert tables.task_history(run, "1").outcome is Outcome.IN_FLIGHT
         assert {cell.result for row in tables.who_had_what(run).rows.values() for cell in row} == {"unacked"}
         played = PlayedRun(run)

@@ -330,7 +330,8 @@ def test_a_handed_over_task_is_neither_lost_nor_done_whatever_happens_to_the_cli
     table = tables.who_had_what(ledger)
     assert [cell.result for cell in table.rows["Ada"]] == ["handed over"]
     assert (
-        table.text == "1 task: 0 known to be done, 1 handed over (outcome unknown). Task 1 was handed over."
+        table.text
+        == "0 of 1 task known to be done, 1 handed over (outcome unknown). Task 1 was handed over (outcome unknown)."
     )
     assert seen_live(ledger) == counted(ledger)
 

@@ -120,7 +120,7 @@ def test_an_endless_picture_keeps_only_its_last_seconds(page, run):
 def test_it_rests_on_the_result_and_can_be_scrubbed_to_tasks_and_acks_in_flight(player):
     queue = player.locator(".lk-queue")
     worker = player.locator(".lk-worker").first
-    assert "After Ada crashed, 1 of 2 tasks was done and 1 is still queued." in player.inner_text(
+    assert "After Ada crashed, 1 of 2 tasks was done and 1 was still queued." in player.inner_text(
         ".lk-caption"
     )
     assert is_inside(task(player, 2), queue)

@@ -54,7 +54,7 @@ def test_a_worker_that_may_work_in_parallel_is_not_said_to_work_on_any_one_task(
 def test_the_current_task_of_a_worker_with_prefetch_one_is_shown():
     scene = scene_of(tapped_runs.killed(), until=2.5)
     assert looks(scene) == {"#1": "done", "#2": "done", "#3": "work", "#4": "work"}
-    assert scene["say"] == "2 of 4 tasks acknowledged, 0 ready, 2 with workers."
+    assert scene["say"] == "2 of 4 tasks acknowledged, 0 queued, 2 with workers."
     later = scene_of(tapped_runs.killed(), until=3.5)
     assert later["say"].endswith("worker.py 2 disconnected unexpectedly."), (
         "the tap can't know that it crashed"
@@ -64,7 +64,7 @@ def test_the_current_task_of_a_worker_with_prefetch_one_is_shown():
 def test_tasks_with_automatic_acknowledgement_are_only_said_to_be_handed_over():
     scene = scene_of(tapped_runs.handed_over(), now=9, final=True)
     assert {look.split()[0] for look in looks(scene).values()} == {"handed"}
-    assert scene["caption"] == "All 14 tasks were handed over, so the outcome is unknown."
+    assert "all 14 tasks were handed over (outcome unknown)" in scene["caption"]
 
 
 @pytest.mark.parametrize("run", tapped_runs.ALL)
@@ -117,7 +117,8 @@ def test_lost_rejected_dead_lettered_and_unroutable_tasks_are_told_apart():
     assert bins(scene) == {"Lost": ["1"], "Returned": ["2"], "Dead-lettered": ["3"], "Rejected": ["4"]}
     assert workers(scene)["w"]["nacks"] == 2
     assert scene["caption"] == (
-        "1 of 6 tasks was lost, 1 was rejected, 1 was dead-lettered, 1 was unroutable and 2 are still queued."
+        "2 of 6 tasks were lost, 1 was dead-lettered, 1 was unroutable and 2 were still queued;"
+        " task 4 was rejected and discarded."
     )
 
 
@@ -526,7 +527,7 @@ def test_tasks_done_elsewhere_are_counted_in_picture_and_text():
         ledger.record(kind, f"t-{number}")
     scene = scene_of(ledger)
     assert scene["say"] == (
-        "0 of 3 tasks done, 0 ready, 0 with workers, 1 lost, 1 handed over, 1 done elsewhere."
+        "0 of 3 tasks done, 0 queued, 0 with workers, 1 lost, 1 handed over (outcome unknown), 1 acknowledged elsewhere."
     )
     assert bins(scene).keys() == {"Lost", "Handed over", "Done elsewhere"}
 

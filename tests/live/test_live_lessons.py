@@ -59,7 +59,10 @@ def publish(lab, queue, bodies, delivery_mode=None):
 
 @pytest.mark.parametrize(
     ("acks", "lost", "queued", "ending"),
-    [("auto", {"Lost": ["2", "3"]}, [], "2 were lost"), ("manual", {}, ["2", "3"], "2 are still queued")],
+    [
+        ("auto", {"Lost": ["2", "3"]}, [], "handled and 2 were lost"),
+        ("manual", {}, ["2", "3"], "acknowledged and 2 were still queued"),
+    ],
 )
 def test_a_crash_loses_a_programs_tasks_with_auto_ack_and_returns_them_without(
     lab, start_ada, acks, lost, queued, ending
@@ -81,7 +84,7 @@ def test_a_crash_loses_a_programs_tasks_with_auto_ack_and_returns_them_without(
     assert bins(view.scene) == lost
     assert view.scene["queues"][0]["unacked"] == 0
     assert labels(view.scene["queues"][0]["tokens"]) == queued
-    assert view.scene["caption"] == f"After the lab killed Ada, 1 of 3 tasks was done and {ending}."
+    assert view.scene["caption"] == f"After the lab killed Ada, 1 of 3 tasks was {ending}."
 
 
 def test_a_programs_output_is_shown_live_but_never_saved_or_exported(lab, tmp_path):
@@ -144,7 +147,7 @@ def test_dead_letters_go_to_their_queue_also_in_a_playback(lab, start_ada):
     for scene in (view.scene, scenes_of(run)[-1]):
         assert [queue["name"] for queue in scene["queues"]] == ["emails"]
         assert bins(scene) == {"failed": ["2"]}
-        assert scene["caption"] == "1 of 2 tasks was done and 1 was dead-lettered."
+        assert scene["caption"] == "1 of 2 tasks was acknowledged and 1 was dead-lettered."
 
 
 @pytest.mark.night
@@ -171,7 +174,7 @@ def test_a_restart_empties_or_keeps_each_queue(lab):
         ]
         assert (
             scene["caption"]
-            == "After the lab restarted RabbitMQ, 3 of 5 tasks were lost and 2 are still queued."
+            == "After the lab restarted RabbitMQ, 3 of 5 tasks were lost and 2 were still queued."
         )
 
 

@@ -76,7 +76,7 @@ def test_a_crash_loses_the_running_tasks_and_requeues_the_others(run):
     assert running(workers(scene)["Ada"]) == [None, None]
     assert bins(scene) == {"Lost": ["2", "3"]}
     assert labels(scene["queues"][0]["tokens"]) == ["4", "5"]
-    assert "2 were lost and 2 are still queued" in scene["caption"]
+    assert "2 were lost and 2 were still queued" in scene["caption"]
     assert ["is lost" in history(run.ledger, task) for task in "2345"] == [True, True, False, False]
 
 

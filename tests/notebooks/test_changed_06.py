@@ -27,7 +27,7 @@ NO_DEAD_LETTERING = [('"x-dead-letter-exchange": "",', ""), ('"x-dead-letter-rou
         (
             "later-outcome",
             {"later-worker": ("[1000, 2000]", "[6000]")},
-            ["2 of the 6 tasks were dead-lettered"],
+            ["and 2 were dead-lettered"],
         ),
         ("later-outcome", {"later-run": ('"cat", ', "")}, ["? no email is retried\n"]),
         (

@@ -55,7 +55,7 @@ def test_with_the_keyboard_alone_every_task_can_be_opened_those_without_a_bar_to
     for _ in range(2):
         page.keyboard.press("Tab")
     page.keyboard.press("Enter")
-    assert histories(page)[1].startswith("Task #3") and histories(page)[1].endswith("Status: waiting.")
+    assert histories(page)[1].startswith("Task #3") and histories(page)[1].endswith("Status: queued.")
 
 
 def test_an_unknown_task_number_is_refused_and_markup_in_a_name_stays_text(ledger):

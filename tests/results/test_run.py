@@ -28,7 +28,7 @@ def test_the_summary_counts_every_outcome_and_the_tasks_that_were_done_twice():
     rejected = [(4, "Ada", "to", 3), (4, "Ada", "reject", 3)]
     run = run_of(*done(0, 1), *done(1, 2), *done(2.5, 1, "again"), *rejected, published=4)
     assert run.makespan == 3.5
-    assert run.summary() == "2 of 4 tasks done, 1 waiting, 1 lost, 1 done twice; 1 worker, 3.5 s"
+    assert run.summary() == "2 of 4 tasks done, 1 lost, 1 still queued, 1 done twice; 1 worker, 3.5 s"
 
 
 def test_an_empty_run_has_a_summary():

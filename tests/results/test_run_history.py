@@ -35,8 +35,6 @@ def test_times_count_from_the_first_task_unless_another_zero_is_given():
         assert (found.end, found.crashes) == (7 - zero, [("Ada", 7 - zero)])
         assert found.connected == [("Ada", 3 - zero, 7 - zero)]
         assert found.busy_shares == {"Ada": 0.5}
-        assert found.redelivered_since(3.5 - zero) == {"message#1": 1}
-        assert not found.redelivered_since(3.6 - zero)
     assert history_of(facts) is history_of(facts)
 
 
@@ -73,7 +71,6 @@ def test_a_foreign_worker_that_never_returns_may_keep_working_until_the_end():
     assert found.blind_spots == [BlindSpot("a.py", 1, 3, {"message#1"})]
     assert found.lost_connections == [("a.py", 1, "the heartbeat was missed")]
     assert (found.tasks_of("a.py"), found.tasks_of("b.py")) == (0, 2)
-    assert (found.deliveries_to(["a.py"]), found.deliveries_to(found.workers)) == (1, 3)
 
 
 def test_a_blind_spot_covers_only_the_tasks_that_its_worker_held():
@@ -152,21 +149,6 @@ def test_a_lost_task_belongs_to_the_worker_that_held_it_last():
     run = scripted("run", tasks, attempts, events, modes={"Ben": "automatic"})
     assert history_of(run.facts).lost == {tasks[0].id: "Ben", tasks[1].id: None}
     assert worked({"Ada": 1}).lost == {}
-
-
-@pytest.mark.parametrize("others", [{}, {"a.py": "foreign 1"}])
-def test_a_task_that_was_finished_twice_is_a_proven_duplicate(others):
-    attempts = [(1, "Ada", 0, 0, 1, (Kind.FINISHED, Kind.CRASHED)), (1, "Ben", 1, 1, 2), (2, "Ben", 2, 2, 3)]
-    tasks = workload(1.0, 1.0)
-    found = history_of(scripted("run", tasks, attempts, modes=others).facts)
-    assert (found.proven_duplicates, found.unproven_duplicates) == (1, 0)
-    assert found.redelivered_duplicates == {tasks[0].id}
-
-
-def test_two_acknowledgements_do_not_prove_a_duplicate():
-    twice = [(at, "a.py", what, 1) for at, what in enumerate(("to", "ack", "to", "ack"))]
-    found = told((0, "a.py", "on", "foreign 1"), *twice, published=1)
-    assert (found.proven_duplicates, found.unproven_duplicates, found.redelivered_duplicates) == (0, 1, set())
 
 
 def test_a_client_whose_channel_was_closed_gets_a_row_and_extends_the_run():

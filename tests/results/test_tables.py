@@ -63,7 +63,7 @@ def test_a_task_lost_in_a_crash_is_marked(ledger):
         "Ada": [("1", "done"), ("3", "done")],
         "Ben": [("2", "lost"), ("4", "lost")],
     }
-    assert tables.who_had_what(ledger).text == "4 tasks: 2 done, 2 lost. Tasks 2 and 4 were lost."
+    assert tables.who_had_what(ledger).text == "2 of 4 tasks done, 2 lost. Tasks 2 and 4 were lost."
 
 
 def test_a_requeued_task_that_another_worker_did_is_in_both_rows(ledger):
@@ -80,7 +80,7 @@ def test_a_requeued_task_that_another_worker_did_is_in_both_rows(ledger):
         "no worker": [("3", "open")],
     }
     text = tables.who_had_what(ledger).text
-    assert text == "4 tasks: 3 done, 1 waiting. Task 2 was done more than once."
+    assert text == "3 of 4 tasks done, 1 still queued. Task 2 was done twice."
 
 
 def test_a_task_acknowledged_before_the_work_is_lost_in_a_crash_and_the_others_go_back(ledger):
@@ -140,7 +140,7 @@ def test_the_table_has_the_answers_of_foreign_workers():
         "a": [("#1", "acked"), ("#2", "rejected"), ("#3", "rejected"), ("#1", "acked twice")]
     }
     assert tables.who_had_what(said).text == (
-        "3 tasks: 1 acknowledged, 1 dead-lettered, 1 lost. Task #2 was lost. Task #1 was acknowledged more than once."
+        "1 of 3 tasks acknowledged, 1 lost, 1 dead-lettered. Task #2 was lost. Task #1 was acknowledged twice."
     )
 
 
@@ -269,7 +269,7 @@ def test_a_terminal_and_a_notebook_show_the_same_rows_key_and_summary():
         "worker.py    #1✔ #3✔ #4↻",
         "worker.py 2  #2✔ #4…↩",
         "   ".join(key),
-        "4 tasks: 4 acknowledged.",
+        "4 of 4 tasks acknowledged.",
     ]
     page = parse(table._repr_html_())
     assert cells_of(page) == [["worker.py", "#1 ✔#3 ✔#4 ↻"], ["worker.py 2", "#2 ✔#4 …↩"]]
@@ -277,7 +277,7 @@ def test_a_terminal_and_a_notebook_show_the_same_rows_key_and_summary():
 
 
 def test_an_empty_run_has_an_empty_table():
-    assert repr(tables.who_had_what(Ledger())).strip() == "0 tasks: 0 done."
+    assert repr(tables.who_had_what(Ledger())).strip() == "0 of 0 tasks done."
 
 
 def test_markup_in_a_label_stays_text():
@@ -300,16 +300,16 @@ def test_a_row_in_a_notebook_shows_60_tasks_and_counts_the_others(count, ending)
 def test_the_summary_names_at_most_60_tasks():
     ledger = Ledger.from_events((0.0, Kind.LOST, f"message#{n}", None, None) for n in range(1, 1201))
     text = tables.who_had_what(ledger).text
-    assert text.startswith("1,200 tasks: 0 done, 1,200 lost. Tasks #1, #2, ")
+    assert text.startswith("0 of 1,200 tasks done, 1,200 lost. Tasks #1, #2, ")
     assert re.search(r"#59 and 1,?141 more were lost\.$", text)
 
 
 @pytest.mark.parametrize(
     ("step", "text"),
     [
-        ("(handed_over)", "1 task: 0 known to be done, 1 handed over (outcome unknown). Task pay was handed over."),
-        ("(done_elsewhere)", "1 task: 0 done, 1 done elsewhere. Task pay was done elsewhere."),
-        ("(vanished)", "1 task: 0 done, 1 unaccounted for."),
+        ("(handed_over)", "0 of 1 task known to be done, 1 handed over (outcome unknown). Task pay was handed over (outcome unknown)."),
+        ("(done_elsewhere)", "0 of 1 task done, 1 acknowledged elsewhere. Task pay was acknowledged elsewhere."),
+        ("(vanished)", "0 of 1 task done, 1 unaccounted for."),
     ],
 )  # fmt: skip
 def test_the_summary_says_what_is_not_known_about_a_task(step, text):
@@ -319,7 +319,7 @@ def test_the_summary_says_what_is_not_known_about_a_task(step, text):
 def test_the_summary_warns_if_the_counts_do_not_add_up():
     ledger = one_task("manual", f"delivered {DONE}")
     ledger.gaps = ("a connection was not recorded",)
-    assert tables.who_had_what(ledger).text == "1 task: 1 done. Warning: a connection was not recorded."
+    assert tables.who_had_what(ledger).text == "1 of 1 task done. Warning: a connection was not recorded."
 
 
 def test_a_table_and_its_cells_are_read_only():

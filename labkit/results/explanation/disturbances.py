@@ -23,6 +23,7 @@ MAX_REASON_LENGTH = 90
 # These are worth a mention even if they don't end a connection.
 _OTHER_ACTIONS = (Action.SILENCE, Action.DELAY, Action.LIMIT, Action.KILL_NODE, Action.END_LOOP)
 _CUTS = (Action.CUT, Action.DISCONNECT, Action.DROP_CONFIRM)
+_FINAL_ANSWERS = (Kind.ACKNOWLEDGED, Kind.REJECTED, Kind.DEAD_LETTERED)
 _CLOSURES = {"channel": Mishap.CHANNEL_CLOSED, "consumer": Mishap.CONSUMER_CANCELED}
 
 Timed = tuple[float, Disturbance]
@@ -116,17 +117,20 @@ def _what_happened(facts: RunFacts, departure: Departure, programs: Container[st
 
 
 def _settled_at(facts: RunFacts) -> float:
-    """Return the ledger's time at which every task was done, or had failed and been deleted; infinity for never."""
+    """Return the ledger's time at which the workers had finished or given up on every task; infinity for never."""
     counts = facts.counts
-    if not counts.total or counts.done + counts.lost < counts.total:
+    if counts.done == counts.total:
+        return facts.all_done_at
+    last_deliveries = {delivery.task: delivery for delivery in facts.once(deliveries_of)}
+    if len(last_deliveries) < counts.total:
         return inf
-    last_end = 0.0 if counts.lost else facts.all_done_at
-    for delivery in facts.once(deliveries_of) if counts.lost else ():
-        is_deleted = delivery.acked_early or delivery.end in (Kind.ACKNOWLEDGED, Kind.REJECTED)
-        if delivery.ended is None or not (delivery.result and is_deleted):
+    last_end = 0.0
+    for delivery in last_deliveries.values():
+        is_deleted = delivery.end in _FINAL_ANSWERS or (delivery.acked_early and delivery.result)
+        if delivery.ended is None or not is_deleted:
             return inf
         last_end = max(last_end, delivery.ended)
-    return last_end or inf
+    return last_end
 
 
 def _moment(facts: RunFacts, departure: Departure) -> tuple[Moment | None, int]:
