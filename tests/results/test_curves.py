@@ -1,6 +1,7 @@
 """What a study's headline, table and chart say, for made-up samples."""
 
 import re
+from dataclasses import replace
 from itertools import combinations
 
 import numpy as np
@@ -11,7 +12,8 @@ from matplotlib.text import Text
 from support.chart_text import words, written
 
 from labkit.compare import Study
-from labkit.results.curves.curves import AVERAGE_WAIT, LOAD, TREND, WORK, Axis, Dot
+from labkit.results.curves.curves import AVERAGE_WAIT, LOAD, OUT_OF_ORDER, TREND, WORK, Axis, Dot
+from labkit.results.curves.leads import Lead, LowestCurves, lowest_curves
 
 
 def made_up(levels, *, seeds=5, overloaded=(), incomplete=(), labels="ABCDEFGHIJKL", **settings):
@@ -28,66 +30,171 @@ def made_up(levels, *, seeds=5, overloaded=(), incomplete=(), labels="ABCDEFGHIJ
     return Study(axis, labels, AVERAGE_WAIT, {AVERAGE_WAIT.column: waits, **samples}, **settings)
 
 
+def with_noise(study, cells):
+    """Return the study with so much noise in these cells that they neither win nor lose, but with the same means."""
+    for cell in cells:
+        samples = study.samples[AVERAGE_WAIT.column][cell]
+        samples[:] = [0.0] * (len(samples) - 1) + [samples.sum()]
+    return study
+
+
 @st.composite
 def studies(draw):
     values = draw(st.integers(1, 6))
-    strategies = draw(st.integers(2, 4))
-    row = st.lists(st.integers(1, 3), min_size=strategies, max_size=strategies)
+    strategies = draw(st.integers(2, 5))
+    row = st.lists(st.integers(1, 4), min_size=strategies, max_size=strategies)
     cells = st.sets(st.tuples(st.integers(0, values - 1), st.integers(0, strategies - 1)), max_size=4)
     levels = draw(st.lists(row, min_size=values, max_size=values))
-    return np.array(levels), draw(cells), draw(cells)
-
-
-def claims(headline):
-    """Yield each strategy or pair that the headline praises, with the positions that it names."""
-    for names, places in re.findall(r"(“.”(?: or “.”)?)[a-z ]*? with ([\d, tor]+) workers?", headline):
-        ranges = [[*map(int, part.split(" to "))] for part in re.split(", | or ", places)]
-        positions = [value - 1 for ends in ranges for value in range(ends[0], ends[-1] + 1)]
-        yield ["ABCD".index(name) for name in re.findall("“(.)”", names)], positions
+    return levels, draw(cells), draw(cells), draw(cells)
 
 
 @settings(max_examples=200)
 @given(studies())
-def test_whatever_a_headline_claims_is_true(case):
-    levels, overloaded, incomplete = case
-    study = made_up(levels, overloaded=overloaded, incomplete=incomplete)
-    is_about_a_loser = "falls behind" in study.headline
-    for strategies, positions in claims(study.headline):
-        for position in positions:
-            complete = [other for other in range(levels.shape[1]) if (position, other) not in incomplete]
-            best = [
-                other for other in complete if levels[position, other] == levels[position, complete].min()
-            ]
-            if is_about_a_loser:
-                assert strategies[0] not in best
-                continue
-            assert strategies == best
-            if study.headline.startswith("Only"):
-                assert strategies == complete
-                continue
-            assert overloaded.isdisjoint((position, strategy) for strategy in strategies)
-            assert study.headline.startswith(("Of the", "The winner")) or len(complete) == levels.shape[1]
-    winners = {point.strategy for points in study.points for point in points if point.wins}
-    assert "winner changes" in study.headline or all(f"“{name}”" in study.headline for name in winners)
+def test_a_headline_credits_only_the_lowest_curves_and_doubts_only_noisy_leads(case):
+    levels, overloaded, incomplete, noisy = case
+    study = with_noise(made_up(levels, overloaded=overloaded, incomplete=incomplete), noisy)
+    lowest = {}
+    for position, row in enumerate(levels):
+        complete = [strategy for strategy in range(len(row)) if (position, strategy) not in incomplete]
+        best = [strategy for strategy in complete if row[strategy] == min(row[other] for other in complete)]
+        settles = overloaded.isdisjoint((position, strategy) for strategy in best)
+        if settles and (len(best) == 1 or 0 < len(best) < len(complete)):
+            lowest[position] = tuple("ABCDE"[strategy] for strategy in best)
+    finding = lowest_curves(study)
     assert max(map(len, study.table(60).splitlines())) <= 60
+    assert (finding is None) == (not lowest)
+    if finding is None:
+        return
+    named = {position: lead.strategies for lead in finding.leads for position in lead.positions}
+    assert all(set(names) == set(lowest[position]) for position, names in named.items())
+    alone = {position: names for position, names in lowest.items() if len(names) == 1}
+    assert alone.keys() <= named.keys() or len(finding.leads) == 3
+    times_lowest = {name: sum(name in names for names in lowest.values()) for name in "ABCDE"}
+    if len(alone) == len(lowest):
+        assert times_lowest[finding.leads[0].strategies[0]] == max(times_lowest.values())
+    assert set(finding.doubtful) <= named.keys() & {position for position, _ in noisy}
+    for position in named.keys() & alone.keys():
+        assert (position in finding.doubtful) != any(point.wins for point in study.points[position])
+    assert finding.has_dropouts == any(position in named for position, _ in incomplete)
+    assert study.headline == finding.text() or study.headline.startswith("Only")
 
 
-def test_the_headline_names_each_winner_with_its_range():
-    assert list(claims(made_up([[1, 2], [1, 2], [2, 2], [3, 2]]).headline)) == [([0], [0, 1]), ([1], [3])]
+def leads(study):
+    return [("".join(lead.strategies), *lead.positions) for lead in lowest_curves(study).leads]
+
+
+def test_the_curve_that_is_lowest_most_often_comes_first():
+    assert leads(made_up([[3, 2], [1, 2], [2, 2], [1, 2]])) == [("A", 1, 3), ("B", 0)]
+    assert leads(made_up([[1, 1, 2], [1, 1, 2], [3, 3, 2], [1, 2, 2]])) == [("A", 3), ("C", 2)]
+
+
+def test_a_noisy_rival_is_not_credited_and_cancels_no_other_lead():
+    study = with_noise(made_up([[1, 2, 3]] * 3), [(2, 2)])
+    assert study.leaders == [[0], [0], [0, 2]]
+    assert lowest_curves(study) == LowestCurves(
+        study.axis, AVERAGE_WAIT, (Lead(("A",), (0, 1, 2)),), (2,), "C"
+    )
+    assert study.caveats == ["The lead may be chance over “C” with 3 workers. More seeds may settle that."]
+
+
+@pytest.mark.parametrize(
+    ("levels", "noisy"),
+    [
+        ([[1, 2]], [(0, 1)]),
+        ([[1, 2, 3]], [(0, 1), (0, 2)]),
+        ([[1, 2, 3], [2, 1, 3]], [(0, 2)]),
+        ([[1, 1, 3]], [(0, 2)]),
+    ],
+)
+def test_a_doubt_names_a_rival_only_if_that_sets_it_apart(levels, noisy):
+    finding = lowest_curves(with_noise(made_up(levels), noisy))
+    assert (finding.doubtful, finding.rival) == ((0,), "")
+
+
+@pytest.mark.parametrize(("strategies", "names_them"), [(2, False), (3, True), (4, False)])
+def test_the_advice_names_up_to_two_of_several_rivals(strategies, names_them):
+    study = with_noise(made_up([[1, 2, 3, 4][:strategies]]), [(0, rival) for rival in range(1, strategies)])
+    (advice,) = study.caveats
+    assert ("“B”" in advice) == names_them
+
+
+def test_a_lead_that_may_be_chance_gives_way_to_a_clear_one():
+    levels = [[1 if strategy == lowest else 2 for strategy in range(4)] for lowest in (0, 0, 0, 1, 1, 2, 3)]
+    study = with_noise(made_up(levels), [(3, 0), (4, 0)])
+    assert leads(study) == [("A", 0, 1, 2), ("C", 5), ("D", 6)]
+
+
+@pytest.mark.parametrize(("second", "expected"), [(50.75, [("BA", 0)]), (50.8, [("B", 0)])])
+def test_curves_tie_if_they_differ_by_up_to_two_percent(second, expected):
+    assert leads(made_up([[second, 49.75, 99]])) == expected
+
+
+def test_one_seed_of_a_random_workload_puts_every_lead_in_doubt():
+    assert lowest_curves(made_up([[1, 2], [2, 2], [2, 1]], seeds=1, may_be_chance=True)).doubtful == (0, 2)
+
+
+A_LEADS = LowestCurves(Axis("workers", (1, 2, 3, 4)), AVERAGE_WAIT, (Lead(("A",), (0, 1)),))
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        ({}, "“A” has the shortest average wait with 1 to 2 workers"),
+        ({"axis": Axis(), "quantity": OUT_OF_ORDER}, "“A” has the fewest tasks out of order"),
+        (
+            {"doubtful": (0, 1), "overloaded": (3,)},
+            "“A” has the shortest average wait with 1 to 2 workers, but the lead may be chance; no backlog settles"
+            " with 4 workers",
+        ),
+        (
+            {"doubtful": (0,), "rival": "B", "has_dropouts": True},
+            "Of the strategies that got every task done, “A” has the shortest average wait with 1 to 2 workers, but"
+            " the lead over “B” may be chance with 1 worker",
+        ),
+        (
+            {"leads": (Lead(("A", "B"), (0, 2)), Lead(("C",), (1,)), Lead(("D",), (3,)))},
+            "“A” and “B” virtually tie for the shortest average wait with 1 or 3 workers, “C” with 2 workers, and"
+            " “D” with 4 workers",
+        ),
+    ],
+)
+def test_the_words_for_the_lowest_curves(changes, expected):
+    assert replace(A_LEADS, **changes).text() == expected
+
+
+@pytest.mark.parametrize(
+    ("study", "expected"),
+    [
+        (made_up([[1, 1], [2, 2]]), "There's no clear winner on the average wait with 1 to 2 workers"),
+        (made_up([[1, 2]], overloaded=[(0, 0), (0, 1)]), "No strategy's backlog settles with 1 worker"),
+        (made_up([[1, 2]], incomplete=[(0, 0), (0, 1)]), "No strategy gets every task done"),
+        (made_up([[1], [1]]), "With “A”, the average wait shows no clear difference with 1 to 2 workers"),
+        (made_up([[1.75]]), "With “A”, the average wait is 2.0 s with 1 worker"),
+        (made_up([[1]], overloaded=[(0, 0)]), "With “A”, the backlog keeps growing"),
+        (made_up([[1]], incomplete=[(0, 0)]), "With “A”, some tasks aren't done"),
+        (
+            made_up([[2.75], [1], [0.75]]),
+            "With “A”, the average wait goes from 3.0 s with 1 worker to 1.0 s with 3 workers",
+        ),
+    ],
+)
+def test_a_headline_without_a_lead(study, expected):
+    assert study.headline == expected
 
 
 def test_being_the_only_one_to_finish_is_stated_for_every_value_and_not_put_down_to_chance():
     study = made_up(
         [[1, 2], [1, 2]], seeds=1, incomplete=[(0, 0), (1, 0)], overloaded=[(1, 1)], may_be_chance=True
     )
-    assert list(claims(study.headline)) == [([1], [0, 1])]
+    assert study.headline == "Only “B” got every task done with 1 to 2 workers"
     assert not re.search("chance|seeds", study.table())
 
 
-def test_a_large_lead_that_isn_t_significant_is_named_with_a_doubt():
-    study = made_up([[1, 1]], seeds=3)
-    study.samples[AVERAGE_WAIT.column][0, 0, :2] += 5
-    assert study.leaders == [[0, 1]] and re.fullmatch("“B”.*may be chance", study.headline)
+def test_a_value_that_is_merely_not_proven_worse_is_not_called_the_best():
+    line = replace(with_noise(made_up([[1], [2], [3]]), [(2, 0)]), axis=Axis("prefetch", (1, 2, 3)))
+    assert line.headline == "With “A”, the average wait is lowest when prefetch is 1, but that may be chance"
+    tuned = with_noise(made_up([[1, 9], [2, 9], [3, 9]], tuned=(0,)), [(2, 0)])
+    assert tuned.caveats[0] == "“A” does best with 1 worker, but that may be chance."
 
 
 def test_the_comparison_is_paired_so_that_bands_may_overlap():
@@ -109,7 +216,7 @@ def test_a_difference_too_small_to_matter_has_no_winner():
 
 def test_the_best_value_of_a_strategy_s_own_setting_is_named():
     (hint,) = made_up([[3, 9], [1, 9], [1, 9], [2, 9]], tuned=(0,)).caveats
-    assert list(claims(hint)) == [([0], [1, 2])]
+    assert hint == "“A” does best with 2 to 3 workers."
 
 
 def test_more_seeds_are_suggested_only_for_a_lead_that_might_matter():

@@ -6,11 +6,12 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import pairwise
+from itertools import groupby, pairwise
 from typing import NamedTuple
 
 import numpy as np
 
+from labkit.base.words import listed
 from labkit.results.curves import chance
 from labkit.results.curves.chance import Estimate, Samples
 from labkit.results.measures import NOISE_SECONDS, TOTAL_TIME_NOISE, WAIT_NOISE
@@ -23,6 +24,13 @@ MIN_GROWTH = 1.6  # from the first to the last of those; steady growth makes it 
 MIN_BACKLOG = 3.0  # the last of those, in average tasks
 MIN_SHARE_GROWING = 0.8  # of the seeds
 NEGLIGIBLE = 0.02  # the share of a simulated time by which a strategy must be better to win
+MAX_RANGES = 3  # of values in one phrase
+PLACES = {
+    "utilization": "at {} utilization",
+    "workers": "with {} workers",
+    "latency": "at a latency of {}",
+    "spread": "at a spread of {}",
+}
 
 
 class Quantity(NamedTuple):
@@ -71,6 +79,23 @@ class Axis:
             return f"{value:,.10g}"
         seconds = value * self.seconds
         return f"{seconds * 1000:g} ms" if self.values[-1] * self.seconds < 1 else f"{seconds:g} s"
+
+    def where(self, positions: Sequence[int]) -> str:
+        """Return a phrase such as "at 10% or 50% to 90% utilization", or "" if nothing is varied."""
+        if not self.name:
+            return ""
+        ranges = []
+        for _, run in groupby(enumerate(positions), key=lambda pair: pair[1] - pair[0]):
+            first, *others = (self.text(self.values[position]) for _, position in run)
+            ranges.append(f"{first} to {others[-1]}" if others else first)
+        if len(ranges) > MAX_RANGES:
+            return f"at {len(positions)} of the {len(self.values)} points"
+        values = listed(ranges, "or")
+        if self.name == "workers" and values == "1":
+            return "with 1 worker"
+        if self.name in PLACES:
+            return PLACES[self.name].format(values)
+        return f"when {self.name.replace('_', ' ')} is {values}"
 
     @property
     def heading(self) -> str:
@@ -190,15 +215,29 @@ class Curves:
                 [strategy for strategy, point in enumerate(points) if point.wins] for points in self.points
             ]
         leaders = []
-        for position, samples in enumerate(self.samples[self.quantity.column]):
-            contenders = [
-                strategy
-                for strategy in range(len(self.labels))
-                if self.is_complete(position, strategy) and not np.isnan(samples[strategy]).any()
-            ]
+        for position in range(len(self.axis.values)):
+            contenders = self.contenders(position)
             best = self.best_of([(position, strategy) for strategy in contenders], len(self.axis.values))
             leaders.append([contenders[index] for index in best])
         return leaders
+
+    def contenders(self, position: int) -> list[int]:
+        """Return the strategies that did every task at this position, and have a value for the deciding measure."""
+        samples = self.samples[self.quantity.column][position]
+        return [
+            strategy
+            for strategy in range(len(self.labels))
+            if self.is_complete(position, strategy) and not np.isnan(samples[strategy]).any()
+        ]
+
+    @property
+    def overloaded(self) -> list[int]:
+        """The positions at which no strategy's backlog settles."""
+        return [
+            position
+            for position, points in enumerate(self.points)
+            if not any(point.settles for point in points)
+        ]
 
     @property
     def has_open_leads(self) -> bool:
@@ -216,6 +255,14 @@ class Curves:
         samples = np.array([self.samples[self.quantity.column][cell] for cell in cells])
         best = cells[int(samples.mean(axis=1).argmin())]
         return chance.leaders(samples, chance.RISK / tests, self._negligible(best))
+
+    def lowest_of(self, cells: Sequence[tuple[int, int]]) -> list[int]:
+        """Return the indices of the cells with the lowest mean, or one that differs from it too little to matter."""
+        if not cells:
+            return []
+        means = np.array([self.samples[self.quantity.column][cell].mean() for cell in cells])
+        limit = self._negligible(cells[int(means.argmin())])
+        return [index for index, gap in enumerate(means - means.min()) if gap <= limit]
 
     def _negligible(self, cell: tuple[int, int]) -> float:
         value = float(self.samples[self.quantity.column][cell].mean())

@@ -2,26 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from itertools import groupby, product
+from collections.abc import Callable, Iterator
+from itertools import product
 from statistics import median
 
 import numpy as np
 
-from labkit.base.words import duration, listed, plural, some
-from labkit.results.curves.curves import WORK, Curves, Dot, Point
+from labkit.base.words import duration, plural, some
+from labkit.results.curves.curves import PLACES, WORK, Curves, Dot, Point
+from labkit.results.curves.leads import lowest_curves, open_rivals
 from labkit.results.overhead import overhead_text
 from labkit.results.phrases import capitalized, quoted
 
-MAX_CLAUSES = 3  # of a headline
-MAX_LEADERS = 2  # that a headline names for one value
-MAX_RANGES = 3  # of values in one clause
-PLACES = {
-    "utilization": "at {} utilization",
-    "workers": "with {} workers",
-    "latency": "at a latency of {}",
-    "spread": "at a spread of {}",
-}
+MAX_RIVALS = 2  # over which a hint says where the lead may be chance
+MAY_BE_CHANCE = ", but that may be chance"
 NOTABLE_OVERHEAD = 0.01  # as a share of a task's duration
 
 
@@ -29,102 +23,20 @@ def headline(curves: Curves) -> str:
     """Return the main finding, without a final period."""
     if curves.summary:
         # Without the seeds, nothing can be tested for significance.
-        return capitalized(f"{curves.quantity.noun} {_where(curves, range(len(curves.points)))}".rstrip())
+        return capitalized(f"{curves.quantity.noun} {curves.axis.where(range(len(curves.points)))}".rstrip())
     if len(curves.labels) == 1:
         return _single_line(curves)
     positions = range(len(curves.points))
     finishers = {tuple(point.strategy for point in points if point.complete) for points in curves.points}
     if [*map(len, finishers)] == [1]:
-        return f"Only {quoted(*finishers.pop())} got every task done {_where(curves, positions)}".rstrip()
-    overloaded = [
-        position for position in positions if not any(point.settles for point in curves.points[position])
-    ]
-    if len(overloaded) == len(positions):
-        return f"No strategy's backlog settles {_where(curves, overloaded)}".rstrip()
-    clauses = _winning_clauses(curves)
-    if not clauses:
-        return _without_winner(curves)
-    named = [position for own_positions in clauses.values() for position in own_positions]
-    text = _winners(curves, clauses)
-    if len(named) + len(overloaded) < len(positions):
-        first, *others = clauses
-        is_unbeaten = (
-            not others and len(first) == 1 and all(first[0] in leaders for leaders in curves.leaders)
-        )
-        text += ", and is never clearly beaten" if is_unbeaten else ", with no clear winner elsewhere"
-    elif overloaded:
-        text += f"; no backlog settles {_where(curves, overloaded)}"
-    if curves.may_be_chance:
-        return f"{text}, but that may be chance"
-    return (
-        f"{text}; the two are too close to call"
-        if [*map(len, clauses)] == [2] and not curves.axis.name
-        else text
-    )
-
-
-def _winning_clauses(curves: Curves) -> dict[tuple[int, ...], list[int]]:
-    """Return the positions at which each strategy wins, or each pair of strategies if there is room for those."""
-    clauses: dict[tuple[int, ...], list[int]] = {}
-    for position, leaders in enumerate(curves.leaders):
-        all_settle = all(curves.points[position][leader].settles for leader in leaders)
-        if 0 < len(leaders) <= min(MAX_LEADERS, len(curves.labels) - 1) and all_settle:
-            clauses.setdefault(tuple(leaders), []).append(position)
-    alone = {leaders[0] for leaders in clauses if len(leaders) == 1}
-    # A pair adds little if one of the two wins outright elsewhere.
-    has_room = not alone or len(clauses) <= MAX_CLAUSES
-    return {
-        leaders: positions
-        for leaders, positions in clauses.items()
-        if len(leaders) == 1 or (has_room and alone.isdisjoint(leaders))
-    }
-
-
-def _winners(curves: Curves, clauses: dict[tuple[int, ...], list[int]]) -> str:
-    parts = [
-        (listed([quoted(curves.labels[leader]) for leader in leaders], "or"), _where(curves, positions))
-        for leaders, positions in clauses.items()
-    ]
-    if len(parts) > MAX_CLAUSES:
-        return f"The winner changes, from {' '.join(parts[0])} to {' '.join(parts[-1])}"
-    # A strategy that dropped tasks may have a lower value, so the winner's isn't the lowest.
-    has_dropouts = not all(
-        point.complete
-        for positions in clauses.values()
-        for place in positions
-        for point in curves.points[place]
-    )
-    best = (
-        f"has the shortest {curves.quantity.noun}" if curves.quantity.is_time else "best keeps tasks in order"
-    )
-    (name, place), *others = parts
-    first = f"{'Of the strategies that got every task done, ' * has_dropouts}{name} {best} {place}".rstrip()
-    *earlier, last = [first, *map(" ".join, others)]
-    return f"{', '.join(earlier)}, and {last}" if earlier else last
-
-
-def _without_winner(curves: Curves) -> str:
+        return f"Only {quoted(*finishers.pop())} got every task done {curves.axis.where(positions)}".rstrip()
+    if len(curves.overloaded) == len(positions):
+        return f"No strategy's backlog settles {curves.axis.where(positions)}".rstrip()
+    if finding := lowest_curves(curves):
+        return finding.text()
     if not any(point.complete for points in curves.points for point in points):
         return "No strategy gets every task done"
-    behind = {
-        label: [
-            position for position, leaders in enumerate(curves.leaders) if leaders and strategy not in leaders
-        ]
-        for strategy, label in enumerate(curves.labels)
-    }
-    last = max(behind, key=lambda label: len(behind[label]))
-    if behind[last] and not curves.may_be_chance:
-        return f"There's no clear winner, but {quoted(last)} falls behind {_where(curves, behind[last])}".rstrip()
-    means = curves.samples[curves.quantity.column].mean(axis=2)
-    ahead = {
-        min(leaders, key=row.__getitem__)
-        for leaders, row in zip(curves.leaders, means, strict=True)
-        if leaders
-    }
-    all_complete = all(point.complete for points in curves.points for point in points)
-    if len(ahead) == 1 and all_complete and curves.has_open_leads:
-        return f"{quoted(curves.labels[ahead.pop()])} is ahead on the {curves.quantity.noun}, but that may be chance"
-    return f"There's no clear winner on the {curves.quantity.noun} {_where(curves, range(len(curves.points)))}".rstrip()
+    return f"There's no clear winner on the {curves.quantity.noun} {curves.axis.where(positions)}".rstrip()
 
 
 def _single_line(curves: Curves) -> str:
@@ -133,7 +45,7 @@ def _single_line(curves: Curves) -> str:
 
     def reading(position: int) -> str:
         value = amount(curves, points[position].estimates[curves.quantity.column].mean)
-        return f"{value} {_where(curves, [position])}".rstrip()
+        return f"{value} {curves.axis.where([position])}".rstrip()
 
     usable = [position for position, point in enumerate(points) if point.settles and point.complete]
     if not usable:
@@ -145,33 +57,23 @@ def _single_line(curves: Curves) -> str:
         return f"With {quoted(curves.labels[0])}, {problem}"
     if len(usable) == 1:
         return f"{subject} is {reading(usable[0])}"
-    best = [usable[index] for index in curves.best_of([(position, 0) for position in usable])]
-    if len(best) == len(usable):
-        return f"{subject} shows no clear difference {_where(curves, usable)}"
+    lowest, unbeaten = _best_positions(curves, 0, usable)
+    if len(unbeaten) == len(usable):
+        return f"{subject} shows no clear difference {curves.axis.where(usable)}"
     if curves.axis.name in PLACES:
         return f"{subject} goes from {reading(usable[0])} to {reading(usable[-1])}"
-    doubt = ", but that may be chance" if curves.may_be_chance else ""
+    doubt = MAY_BE_CHANCE if curves.may_be_chance or lowest != unbeaten else ""
     condition = "" if all(point.complete for point in points) else ", of the runs that did every task"
-    rank = "lowest" if len(best) == 1 else "lowest, or too close to call,"
-    return f"{subject} is {rank} {_where(curves, best)}{condition}{doubt}"
+    rank = "lowest" if len(lowest) == 1 else "lowest, or too close to call,"
+    return f"{subject} is {rank} {curves.axis.where(lowest)}{condition}{doubt}"
 
 
-def _where(curves: Curves, positions: Sequence[int]) -> str:
-    """Return a phrase such as "at 10% or 50% to 90% utilization", or "" if nothing is varied."""
-    axis = curves.axis
-    if not axis.name:
-        return ""
-    ranges = []
-    for _, run in groupby(enumerate(positions), key=lambda pair: pair[1] - pair[0]):
-        first, *others = (axis.text(axis.values[position]) for _, position in run)
-        ranges.append(f"{first} to {others[-1]}" if others else first)
-    if len(ranges) > MAX_RANGES:
-        return f"at {len(positions)} of the {len(axis.values)} points"
-    values = listed(ranges, "or")
-    if axis.name == "workers" and values == "1":
-        return "with 1 worker"
-    name = axis.name.replace("_", " ")
-    return PLACES[axis.name].format(values) if axis.name in PLACES else f"when {name} is {values}"
+def _best_positions(curves: Curves, strategy: int, positions: list[int]) -> tuple[list[int], list[int]]:
+    """Return at which of these positions a strategy's curve is lowest, and at which it isn't significantly higher."""
+    cells = [(position, strategy) for position in positions]
+    lowest = [positions[index] for index in curves.lowest_of(cells)]
+    unbeaten = [positions[index] for index in curves.best_of(cells)]
+    return lowest, unbeaten
 
 
 def amount(curves: Curves, value: float) -> str:
@@ -201,12 +103,27 @@ def hints(curves: Curves) -> Iterator[str]:
             for position, points in enumerate(curves.points)
             if points[strategy].settles and points[strategy].complete
         ]
-        best = [usable[index] for index in curves.best_of([(position, strategy) for position in usable])]
-        if len(best) < len(usable) and not curves.may_be_chance:
-            yield f"{quoted(curves.labels[strategy])} does best {_where(curves, best)}."
+        lowest, unbeaten = _best_positions(curves, strategy, usable)
+        if len(unbeaten) < len(usable) and not curves.may_be_chance:
+            doubt = "" if lowest == unbeaten else MAY_BE_CHANCE
+            yield f"{quoted(curves.labels[strategy])} does best {curves.axis.where(lowest)}{doubt}."
     has_rivals = any(sum(point.complete for point in points) > 1 for points in curves.points)
     if has_rivals and (curves.may_be_chance or curves.has_open_leads):
-        yield "Where the result is close, more seeds may reveal a winner."
+        yield _more_seeds(curves)
+
+
+def _more_seeds(curves: Curves) -> str:
+    """Return the advice to add seeds, and name the rivals that may be behind by chance if there are few."""
+    positions: dict[str, list[int]] = {}
+    for position in range(len(curves.points)):
+        for rival in open_rivals(curves, position):
+            positions.setdefault(curves.labels[rival], []).append(position)
+    if curves.may_be_chance or len(curves.labels) == 2 or not 0 < len(positions) <= MAX_RIVALS:
+        return "Where the result is close, more seeds may reveal a winner."
+    rivals = [
+        f"over {quoted(label)} {curves.axis.where(places)}".rstrip() for label, places in positions.items()
+    ]
+    return f"The lead may be chance {', and '.join(rivals)}. More seeds may settle that."
 
 
 def warnings(curves: Curves) -> Iterator[str]:
@@ -237,7 +154,7 @@ def _affected(curves: Curves, is_affected: Callable[[Point], bool]) -> str:
             position for position, points in enumerate(curves.points) if is_affected(points[strategy])
         ]
         if positions:
-            by_place.setdefault(_where(curves, positions), []).append(quoted(label))
+            by_place.setdefault(curves.axis.where(positions), []).append(quoted(label))
     parts = [f"{some(labels, 5)} {place}".rstrip() for place, labels in by_place.items()]
     return ", and for ".join(parts)
 
@@ -265,7 +182,7 @@ def broker_check(curves: Curves) -> str:
     sizes = sorted({dot.tasks for dot in curves.dots})
     tasks = plural(sizes[0], "task") if len(sizes) == 1 else f"{sizes[0]:,} to {sizes[-1]:,} tasks"
     worst = max(curves.dots, key=distance)
-    place = f"{quoted(curves.labels[worst.strategy])} {_where(curves, [worst.position])}".rstrip()
+    place = f"{quoted(curves.labels[worst.strategy])} {curves.axis.where([worst.position])}".rstrip()
     return capitalized(
         f"in {plural(races, 'race')} of {tasks} on RabbitMQ, the {curves.quantity.noun} was typically"
         f" {amount(curves, median(map(distance, curves.dots)))} from the model's on the same tasks. The largest gap was"
