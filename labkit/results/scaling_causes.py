@@ -49,7 +49,7 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | 
     most_slots = better.peak_workers * slots_per_worker(better.facts)
     own = facts.once(shortage, most_slots)
     rivals = better.facts.once(shortage, most_slots)
-    extra = own.missing(Reason) - rivals.missing(Reason)
+    extra = own.missing(list(Reason)) - rivals.missing(list(Reason))
     enough = MAJORITY * (measure.value(worse) - measure.value(better))
     for reasons in _CAUSES:
         is_main_reason = own.missing(reasons) - rivals.missing(reasons) > MAJORITY * extra > 0
@@ -135,12 +135,15 @@ def _were_uncounted(facts: RunFacts, scaling: Scaling) -> bool:
         if shift is None or reading is None or reading.ready is None:
             continue
         running = sum(other.started <= shift.dismissed <= other.ended for other in facts.attempts)
-        avoidable += rule.wanted(reading.ready + running) > reading.workers
+        # The newest worker goes first, so this one stays only if the scaler also wants all the older ones.
+        older = scaling.shifts[: scaling.shifts.index(shift)]
+        seniors = sum(min(other.dismissed, other.left) >= shift.dismissed for other in older)
+        avoidable += rule.wanted(reading.ready + running) > seniors
     return avoidable > MAJORITY * len(attempts)
 
 
 def _uncounted_tasks(facts: RunFacts) -> Finding | None:
-    """Return the finding if counting the running tasks would have added workers for most of the time that tasks queued."""
+    """Return the finding if counting running tasks would have added a worker for most of the time that tasks queued."""
     lack = facts.once(shortage)
     if lack.seconds([Reason.UNCOUNTED]) <= MAJORITY * lack.queued_seconds:
         return None

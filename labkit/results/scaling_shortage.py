@@ -51,7 +51,7 @@ def slots_per_worker(facts: RunFacts) -> int:
 
 
 def shortage(facts: RunFacts, most_slots: float = math.inf) -> Shortage:
-    """Return what a scaler's team lacked to start every queued task, up to ``most_slots``. A fixed team lacks nothing."""
+    """Return the workers that a scaler lacked to start every queued task, up to ``most_slots``."""
     lack = Shortage()
     settings = ScalerSettings.of(facts.conditions.strategy)
     if facts.scaling is None or settings is None or not facts.waits_are_known:

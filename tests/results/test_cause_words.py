@@ -1,0 +1,174 @@
+"""The words for each kind of cause in a comparison."""
+
+import pytest
+
+from labkit.results import failure_findings as failure
+from labkit.results import routing_causes as routing
+from labkit.results import scaling_findings as scaling
+from labkit.results import timing_findings as timing
+from labkit.results.cause import Cause
+from labkit.results.finding import Finding
+from labkit.results.timing_findings import Idleness, Wait
+
+pytestmark = pytest.mark.quick
+
+MAX_WORDS = 27  # which leaves room for the answer and its price in a verdict
+ADA = ("Ada",)
+BOTH = ("Ben", "Cy")
+WAIT = Wait("7", 4.0)
+WORDS = {
+    Cause(
+        ("a", "b"), failure.NeverAcknowledged()
+    ): "With “a” and “b”, the workers never acknowledged their tasks",
+    timing.UnevenWork(
+        "Ada", 3.0, Idleness(("Ben",), 0.5)
+    ): "Ada got 3.0 s of work, while Ben was idle 50% of the time",
+    timing.UnevenWork("Ada", 3.0, Idleness(("Ben",), 0.5, True), 1.0): (
+        "Ada got 3.0 s of work, including 1.0 s of redelivered tasks, while the slots of Ben were idle 50% of the time"
+    ),
+    timing.OnlyOneWorker("Ada", BOTH): "Ada processed every task, while Ben and Cy got none",
+    timing.LongTasksTogether(2, ADA, Idleness(BOTH, 0.8)): (
+        "the 2 longest tasks all went to Ada, so Ben and Cy were idle 80% of the time"
+    ),
+    timing.SlowWorkers(ADA, 3, "b", 1): "Ada got 3 tasks despite being slower; “b” gave it 1",
+    timing.SlowWorkers(BOTH, 1, "b", 0): "Ben and Cy got 1 task despite being slower; “b” gave them none",
+    timing.SlowDeliveries(
+        ADA, 0.05
+    ): "Ada spent an average of 50 ms waiting for RabbitMQ to deliver each task",
+    timing.SlowDeliveries(ADA, 0.05, True): "Ada spent an average of 50 ms polling for each task",
+    timing.BacklogOnReconnecting("Ada", 8, 8): "Ada got all 8 remaining tasks as soon as it reconnected",
+    timing.BacklogOnReconnecting("Ada", 6, 8): "Ada got 6 of the 8 remaining tasks as soon as it reconnected",
+    timing.LittleLeftToJoin("Ben", 0, 0, "b", 3): (
+        "no tasks were left in the queue when Ben joined, so it finished none, versus 3 with “b”"
+    ),
+    timing.LittleLeftToJoin("Ben", 1, 1, "b", 3): (
+        "only 1 task was left in the queue when Ben joined, so it finished 1, versus 3 with “b”"
+    ),
+    timing.UnusedSlots("Ada", 1, 4): "Ada never used more than 1 of its 4 slots",
+    timing.IdleElsewhere(WAIT, "Ada", True, "Ben", 3.0): (
+        "task 7 waited 4.0 s in the prefetch buffer of Ada, while Ben was idle for 3.0 s of that time"
+    ),
+    timing.IdleElsewhere(WAIT, "Ada", False, "Ben", 4.0, True): (
+        "task 7 waited 4.0 s in the queue for Ada, while Ben had a free slot the whole time"
+    ),
+    timing.PausedWorker(
+        WAIT, "Ada", 3.0
+    ): "task 7 waited 4.0 s for Ada, which was paused for 3.0 s of that time",
+    timing.LateDelivery(WAIT, "Ada", 5.0): "task 7 waited 4.0 s because Ada polled only every 5.0 s",
+    timing.LateDelivery(WAIT, "Ada"): "task 7 waited 4.0 s for Ada because of the network's latency",
+    timing.BehindOtherGroups(Wait("7", 4.0, "short"), 8, ("long",), True): (
+        "task 7, one of the short tasks, waited 4.0 s while the workers were mostly busy with 8 long tasks"
+    ),
+    timing.BehindOtherGroups(WAIT, 1, ("",), True): (
+        "task 7 waited 4.0 s while the workers were mostly busy with 1 unlabeled task"
+    ),
+    timing.BehindOtherGroups(WAIT, 2, ("x", "y"), True): (
+        "task 7 waited 4.0 s while the workers were mostly busy with 2 tasks of other classes"
+    ),
+    timing.BehindOtherGroups(Wait("7", 4.0, customer="z"), 2, ("x\n", ""), False): (
+        "task 7 from z waited 4.0 s while the workers were mostly busy with 2 tasks from x and no customer"
+    ),
+    timing.BehindLaterTasks(WAIT, 2): "task 7 waited 4.0 s while 2 newer tasks went first",
+    timing.BehindLaterTasks(WAIT, 1, "Ada"): (
+        "task 7 waited 4.0 s in the prefetch buffer of Ada, while 1 newer task went first"
+    ),
+    timing.NewcomerInEachRun(1, 1): "The new worker finished 1 task in each run",
+    timing.NewcomerInEachRun(2, 3): "The new worker finished 2 to 3 tasks in each run",
+    timing.NoWaiting(): "A worker was free for every task, so there was no waiting to reduce",
+    timing.NoIdleTime(): "The workers were almost always busy in each run, so there was little idle time to use",
+    routing.JoinedAfterRouting(
+        ADA
+    ): "every task had already been published to another worker's queue when Ada joined",
+    routing.StaleLoads(12): (
+        "the producer's loads were out of date, so it published up to 12 tasks in a row to the same worker's queue"
+    ),
+    routing.WrongQueues(0.6): (
+        "tasks waited for the worker that the producer had chosen, although another worker was idle for 60% of that"
+        " time"
+    ),
+    failure.AcknowledgedEarly(ADA, True): (
+        "tasks were acknowledged on delivery, so RabbitMQ couldn't redeliver the ones that Ada left unfinished"
+    ),
+    failure.AcknowledgedEarly(ADA, False, True): (
+        "tasks were acknowledged before the work was done, so RabbitMQ couldn't redeliver the ones that Ada left"
+        " unfinished after a scale-down"
+    ),
+    failure.NeverAcknowledged(): "the workers never acknowledged their tasks",
+    failure.NoConsumerLeft(): "no worker was left to process the remaining tasks",
+    failure.NoConsumerLeft(BOTH, 1): "no worker was left to consume from the queue of Ben and Cy",
+    failure.NoConsumerLeft(BOTH, 2): "no worker was left to consume from the queues of Ben and Cy",
+    failure.QueueLimits(tuple(failure.QUEUE_LIMITS)): (
+        "some tasks were never delivered, probably because of a queue's message TTL, length limit or size limit"
+    ),
+    failure.LostAcknowledgements(2, 0): (
+        "the broker hadn't yet stored 2 acknowledgements when it went down, so RabbitMQ redelivered those tasks"
+    ),
+    failure.LostAcknowledgements(0, 1): (
+        "1 task couldn't be acknowledged because a worker's connection had ended, so RabbitMQ redelivered that task"
+    ),
+    failure.LostAcknowledgements(1, 2): (
+        "1 acknowledgement was lost when the broker went down, and 2 couldn't be sent because a worker's connection"
+        " had ended"
+    ),
+    failure.OvertakenOnRedelivery("1", "2"): (
+        "task 1 had to be redelivered, and task 2, which has the same key, finished first"
+    ),
+    failure.OvertakenElsewhere("1", "2", "Ada", "Ben"): (
+        "tasks with the same key went to different workers, so Ben finished task 2 before Ada finished task 1"
+    ),
+    failure.OvertakenInPool("1", "2", "Ada"): (
+        "Ada processed tasks with the same key at the same time, and finished task 2 before task 1"
+    ),
+    scaling.BusyWorkersRemoved(1, 1): "the scaler removed a busy worker and interrupted 1 task",
+    scaling.BusyWorkersRemoved(1, 2, 4.0, True): (
+        "a running task isn't counted as ready, so the scaler removed busy workers and interrupted 1 task, wasting"
+        " 4.0 s of work"
+    ),
+    scaling.BusyWorkersRemoved(2, 2, 0.0, True, True): (
+        "a running task isn't counted as ready, so the scaler removed busy workers and interrupted 2 tasks; your"
+        " workers exit on SIGTERM without finishing"
+    ),
+    scaling.NoProgress(False, False): (
+        "no task was finishing, so the lab ended the run; try a longer grace period or min_workers=1"
+    ),
+    scaling.NoProgress(True, True): (
+        "a running task isn't counted as ready and your workers exit on SIGTERM without finishing, so the lab ended"
+        " the run; try min_workers=1"
+    ),
+    scaling.NoWorkerAndNoApi(): (
+        "the scaler had no worker running and got no answer from the management API, so the lab ended the run"
+    ),
+    scaling.NoCounts(
+        4.0
+    ): "the scaler got no counts from the management API for about 4.0 s, and held the team's size",
+    scaling.UnusedWorkers(2, ADA): (
+        "the scaler added 2 workers that processed nothing, while tasks waited in the prefetch buffer of Ada"
+    ),
+    scaling.HiddenBacklog(7.0, BOTH): (
+        "the queue looked empty to the scaler for 7.0 s, while tasks waited in the prefetch buffers of Ben and Cy"
+    ),
+    scaling.RunningTasksUncounted(7.0): (
+        "a running task isn't counted as ready, so the scaler had too few workers for 7.0 s"
+    ),
+    scaling.LateWorkers(1.0, 2.0): (
+        "the scaler had too few workers for 1.0 s while its counts lagged behind the queue, and for 2.0 s while new"
+        " ones started"
+    ),
+    scaling.LateWorkers(0.0, 2.0): "the scaler had too few workers for 2.0 s while new ones started",
+    scaling.HighTarget(10.0, 5): (
+        "tasks waited because the scaler's target is 10 messages per worker, and it never ran more than 5 workers"
+    ),
+    scaling.AtMaximum(4): "tasks waited because the scaler was at its maximum of 4 workers",
+}
+
+
+@pytest.mark.parametrize("finding", WORDS, ids=lambda finding: type(finding).__name__)
+def test_the_words_for_a_finding(finding):
+    assert finding.text() == WORDS[finding]
+    assert len(finding.text().split()) <= MAX_WORDS
+
+
+def test_every_kind_is_listed():
+    modules = {module.__name__ for module in (failure, routing, scaling, timing)}
+    kinds = {kind for kind in Finding.__subclasses__() if kind.__module__ in modules}
+    assert kinds <= set(map(type, WORDS))
