@@ -187,6 +187,8 @@ def _has_played_out(experiment: Experiment, stall: Stall, timeout: float | None)
         return False
     if probes.first_error() and not probes.work.is_in_callback():
         return True
+    if probes.warn_if_acks_are_forgotten():
+        return True
     if timeout is not None:
         return False
     return stall.exceeds(STALL_TIMEOUT) or bool(describe_loop(experiment.ledger, ENDLESS_REQUEUES))

@@ -8,14 +8,13 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from labkit.base.words import duration, plural
+from labkit.base.words import MAX_NAMED, duration, plural
 from labkit.clients.worker import Worker
 from labkit.ledger import Kind, Ledger, Outcome, WorkerRecord
 from labkit.programs.probe.sitecustomize import current_frames
 from labkit.programs.program_launcher import Programs
 from labkit.programs.tracebacks import LIBRARIES
 
-MAX_NAMED = 4  # workers
 LOOP_REQUEUES = 3  # of one task
 _PACKAGE = str(Path(__file__).parents[1])
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import functools
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 Function = ast.FunctionDef | ast.Lambda
@@ -25,6 +26,25 @@ _TRIVIAL = re.compile(
     r"print|flush|debug|info|warning|error|exception|len|str|repr|int|float|round|decode|format|count|strip|split"
     r"|get|getpid|time|monotonic|perf_counter|now|strftime|append|add|set|basic_(ack|nack|reject|cancel)|stop_consuming"
 )
+
+# With these, a script can call a function without naming it.
+_BY_REFLECTION = {"globals", "locals", "vars", "getattr", "eval", "exec", "modules", "__main__"}
+
+
+def without_unused_functions(tree: ast.Module) -> ast.Module:
+    """Return a script without the top-level functions that nothing refers to, since those never run."""
+    uses = Counter(map(_name, ast.walk(tree)))
+    if uses.keys() & _BY_REFLECTION:
+        return tree
+    for statement in tree.body:
+        # A decorator may register the function somewhere.
+        if not isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef) or statement.decorator_list:
+            continue
+        own_uses = sum(_name(node) == statement.name for node in ast.walk(statement))
+        if uses[statement.name] == own_uses:
+            rest = [other for other in tree.body if other is not statement]
+            return without_unused_functions(ast.Module(rest or [ast.Pass()], []))
+    return tree
 
 
 class CallbackCode:

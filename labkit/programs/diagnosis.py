@@ -1,6 +1,7 @@
 """Explain what is wrong with a broken program, from what it printed and from what the probe inside it reported.
 
 A mistake is only named when there is evidence of it. Time alone is never evidence, because a task can take any time.
+The script's code is only used to rule things out, such as a later ack.
 The probe is ``labkit.programs.probe.sitecustomize``.
 """
 
@@ -17,14 +18,14 @@ from typing import NamedTuple
 
 from labkit.base.log import ignoring
 from labkit.clients.connection_classes import blocking_advice
-from labkit.programs.callback_code import ANSWERS, CallbackCode
+from labkit.programs.callback_code import ANSWERS, CallbackCode, without_unused_functions
+from labkit.programs.mismatched_declaration import mismatch_advice
 from labkit.programs.probe import sitecustomize
 from labkit.programs.probe_reports import ProbeReports, Report
 from labkit.programs.tracebacks import Traceback, last_traceback
 
 SYNTAX_ERRORS = ("SyntaxError", "IndentationError", "TabError")
 _MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")
-_MISMATCH = re.compile(r"inequivalent arg '(?P<setting>.*?)' for queue '(?P<queue>.*?)' in vhost")
 # RabbitMQ closes a connection with these after it has accepted the login
 _REFUSED_COMMAND = re.compile(
     r"NOT_IMPLEMENTED|COMMAND_INVALID|INTERNAL_ERROR|CHANNEL_ERROR|reuse consumer tag"
@@ -63,7 +64,7 @@ class ProbedScript:
         self._source = script.read_text(encoding="utf-8-sig", errors="replace")
         self._tree = ast.Module([], [])
         with ignoring(SyntaxError, ValueError):  # Python itself reports it when the program starts
-            self._tree = ast.parse(self._source)
+            self._tree = without_unused_functions(ast.parse(self._source))
         self.code = CallbackCode(self._tree)
         # A helper module may subscribe too, or hand a task to a thread.
         packages = _imported_packages(self._tree)
@@ -86,8 +87,16 @@ class ProbedScript:
 
     @property
     def polls(self) -> bool:
-        """True if the script fetches its messages with ``basic_get`` instead of subscribing."""
-        return set(_RECEIVES.findall(self._code_text)) == {"basic_get"}
+        """True if the script has called ``basic_get``, and has never subscribed."""
+        self.reports.read()
+        return "polled" in self.reports.first and not self.reports.queues
+
+    @property
+    def hands_off(self) -> bool:
+        """True if a callback has been seen to leave its message's work to other code or a later call."""
+        reports = self.reports.first
+        returns_at_once = "returned after auto-ack" in reports and "slow call" not in reports
+        return self.code.hands_off and ("late answer" in reports or returns_at_once)
 
     @functools.cached_property
     def _is_self_contained(self) -> bool:
@@ -109,8 +118,10 @@ class ProbedScript:
         """Return the script's mistake, or None if there is no evidence of one so far."""
         self.reports.read()
         reports = self.reports.first.copy()
-        if len(reports) != self._report_count:  # this is polled, and reading the code takes a while
-            self._report_count = len(reports)
+        count = len(reports) + len(self.reports.queues)
+        # This is polled, and reading the code takes a while.
+        if count != self._report_count:
+            self._report_count = count
             self._diagnosis = self._explain(reports)
         return self._diagnosis
 
@@ -141,11 +152,7 @@ class ProbedScript:
                 "Each delivery can only be answered once.",
             )
         if (report := reports.get("unanswered")) and not self._may_answer_later(report["function"]):
-            return Diagnosis(
-                f"{self.name} returned from {report['function']}() without acknowledging a message.",
-                "RabbitMQ keeps a message until the worker calls channel.basic_ack(method.delivery_tag), and"
-                " requeues it if the worker disconnects first.",
-            )
+            return self.forgotten_ack()
         if report := reports.get("subscribed"):
             return self._wrong_subscription(report)
         if (
@@ -165,6 +172,16 @@ class ProbedScript:
             )
         return None
 
+    def forgotten_ack(self) -> Diagnosis:
+        """Return the diagnosis for a script whose probe has reported an unanswered message."""
+        function = self.reports.first["unanswered"]["function"]
+        callback = f"{function}()" if function.isidentifier() else "its callback"
+        return Diagnosis(
+            f"{self.name} returned from {callback} without acknowledging a message.",
+            "RabbitMQ keeps a message until the worker calls channel.basic_ack(method.delivery_tag), and"
+            " requeues it if the worker disconnects first.",
+        )
+
     def _prompt_before_subscribing(self) -> int:
         """Return the line of a top-level ``input()`` that comes before every subscription, or 0 if there is none."""
         for statement in self._tree.body:
@@ -182,14 +199,13 @@ class ProbedScript:
         return Diagnosis(what, with_advice(traceback))
 
     def _wrong_subscription(self, report: Report) -> Diagnosis | None:
-        if self._queue not in (None, report["queue"]) and self._subscribes_once():
+        if self._queue not in (None, *self.reports.queues) and self._subscribes_once():
             return Diagnosis(
                 f"{self.name} consumes from the queue {report['queue']!r}, but this experiment uses"
                 f" {self._queue!r}.",
                 f"It subscribed here:{self._quote(report)}",
             )
-        coroutines = (node.name for node in ast.walk(self._tree) if isinstance(node, ast.AsyncFunctionDef))
-        if report["function"] in coroutines:
+        if report["function"] and report["is_coroutine"]:
             return Diagnosis(
                 f"{self.name} defines {report['function']}() with async def, but pika never awaits a callback.",
                 "None of the function's code runs. Remove the word async, or use an asyncio client such as aio-pika.",
@@ -253,18 +269,8 @@ def with_advice(traceback: Traceback) -> str:
         )
     if re.search(r"positional arguments? but 4 were given", traceback.text):
         advice = "pika always calls the callback with four arguments: channel, method, properties and body."
-    if mismatch := _MISMATCH.search(traceback.text):
-        advice = _mismatch_advice(mismatch["queue"], mismatch["setting"])
+    advice = mismatch_advice(traceback.text) or advice
     return f"{traceback.text}\n\n{advice}".rstrip()
-
-
-def _mismatch_advice(queue: str, setting: str) -> str:
-    argument = {"durable": "durable=False", "x-queue-type": 'type="quorum"'}.get(setting, "arguments={…}")
-    return (
-        f"The queue {queue!r} already exists with a different {setting!r} setting, and every declaration must match."
-        f" By default, lab.queue({queue!r}) creates a durable classic queue. If your experiment calls it, give it the"
-        f" same settings as queue_declare in your programs, as in lab.queue({queue!r}, {argument})."
-    )
 
 
 def _is_answer(node: ast.AST) -> bool:

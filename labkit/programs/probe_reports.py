@@ -21,6 +21,8 @@ class ProbeReports:
         first: The first report of each kind.
         work: The reports about deliveries, oldest first. Whoever records them removes them.
         consumers: The tags of the consumers that the program has asked for, and that no tap has seen yet.
+        queues: The queues that the program has asked to subscribe to, in any way.
+        idle: The latest report that the program only waits for deliveries, or None while it does anything else.
         lines: The lines of the script that were running at the last look.
         rejections: The reports of the rejections that came before the program's first ack.
     """
@@ -30,6 +32,8 @@ class ProbeReports:
         self.first: dict[str, Report] = {}
         self.work: deque[Report] = deque()
         self.consumers: set[str] = set()
+        self.queues: set[str] = set()
+        self.idle: Report | None = None
         self.lines: list[int] = []
         self.rejections: list[Report] = []
         self._bytes_read = 0
@@ -58,7 +62,10 @@ class ProbeReports:
             self.work.append(report)
         elif kind == "subscribing":
             self.consumers.add(report["consumer"])
+        elif kind == "consuming":
+            self.queues.add(report["queue"])
         elif kind == "position":
             self.lines = report["lines"]
+            self.idle = report if report["is_idle"] else None
         elif kind == "rejected":
             self.rejections.append(report)

@@ -142,6 +142,8 @@ class Programs:
         tapped = isinstance(parameters, labkit.tap.TapParameters) or (parameters is None and use_tap)
         for tap in self._taps:
             tap._watch_work(self.probes.work)
+            if names is not None:
+                tap.reserve_names(called)
         if works_one_by_one(words):
             environment[PROGRAM_AT_ONCE] = "1"
         began = self._ledger.now()

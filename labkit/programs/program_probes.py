@@ -36,7 +36,7 @@ def is_learners_program(command: object) -> bool:
 
     Lessons demonstrate mistakes on purpose in files with other names.
     """
-    return isinstance(command, str) and Path(command).name in (*LEARNERS_PROGRAMS, *kept_names)
+    return isinstance(command, str | Path) and Path(command).name in (*LEARNERS_PROGRAMS, *kept_names)
 
 
 def with_output(program: Program, diagnosis: Diagnosis) -> Diagnosis:
@@ -162,7 +162,7 @@ class ProgramProbes:
                 self._ledger.record_notice(NoticeKind.PREFETCH_ELSEWHERE, program.name, str(report["count"]))
             if self.polls(program):
                 self._ledger.record_notice(NoticeKind.POLLS, program.name)
-            if "subscribed" in reports and script.code.hands_off:
+            if script.hands_off:
                 self._ledger.record_notice(NoticeKind.HANDS_OFF, program.name)
 
     def error(self, program: Program) -> BrokenProgramError | None:
@@ -191,6 +191,25 @@ class ProgramProbes:
                 self._suspicions.warn(error.what, Diagnosis(error.what, error.do))
         self._check_rejections(grace)
         self._check_caught_errors()
+
+    def warn_if_acks_are_forgotten(self) -> bool:
+        """Return True, after a warning, if all programs are idle and one holds a message that it's done with.
+
+        Only call this once the run has stalled: until then, the next delivery may complete a batch of acks.
+        """
+        running = {
+            program: script for program, script in self._scripts.copy().items() if program.exit_code is None
+        }
+        diagnoses = []
+        for program, script in running.items():
+            script.reports.read()
+            if script.reports.idle is None:
+                return False
+            if script.reports.idle["has_unanswered"] and program in self._diagnosed and not program.signaled:
+                diagnoses.append(script.forgotten_ack())
+        for diagnosis in diagnoses:
+            self._suspicions.warn(diagnosis.what, diagnosis)
+        return bool(diagnoses)
 
     def raise_if_stuck(self) -> None:
         """Raise BrokenProgramError if a program has a mistake, and the experiment has stopped making progress."""

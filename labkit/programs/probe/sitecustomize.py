@@ -16,8 +16,10 @@ import functools
 import gc
 import importlib.machinery
 import importlib.util
+import inspect
 import io
 import json
+import linecache
 import os
 import sys
 import threading
@@ -32,6 +34,7 @@ from types import FrameType, ModuleType, TracebackType
 from typing import Any
 
 import pika
+import pika.channel
 from pika.adapters import blocking_connection, thread_safe_connection
 
 REPORT_VARIABLE = "LABKIT_PROBE_REPORT"
@@ -41,6 +44,8 @@ MAX_REJECTION_REPORTS = 200
 MAX_REMEMBERED_ANSWERS = 1000
 MAX_ERROR_LENGTH = 120  # characters
 POSITION_INTERVAL = 1.0  # seconds between two looks at where the threads are
+SLOW_CALL = 0.09  # seconds, which is more than a callback needs to pass its message on
+THREAD_NAME = "labkit probe"
 UNLIMITED = sys.maxsize
 # No program raises these on purpose.
 BUGS = (NameError, AttributeError, TypeError, ImportError)
@@ -75,6 +80,9 @@ class Probe:
         self._unlimited_channel: Any = None  # the last one that subscribed without a prefetch limit
         self._limited_channel: Any = None
         self._unused_limit = 0  # the prefetch count of that channel, until it has a consumer
+        self._unanswered: set[tuple[Any, int]] = (
+            set()
+        )  # by channel and tag, after their callbacks have returned
         self._has_crashed = False
         self._publish_count = 0
         self._publishing_channel: Any = None
@@ -88,6 +96,12 @@ class Probe:
             channel_class.basic_publish = self._wrap_publish(channel_class.basic_publish)
             for name in ("basic_ack", "basic_nack", "basic_reject"):
                 setattr(channel_class, name, self._wrap_answer(getattr(channel_class, name)))
+        # Every connection class uses this channel underneath.
+        core_channel: Any = pika.channel.Channel
+        core_channel.basic_get = self._wrap_to_report("polled", core_channel.basic_get)
+        core_channel.basic_consume = self._wrap_core_consume(core_channel.basic_consume)
+        connection: Any = blocking_connection.BlockingConnection
+        connection.call_later = self._wrap_to_report("timer", connection.call_later)
         builtins.print = _in_one_piece(print)
         sys.excepthook = functools.partial(self._on_crash, sys.excepthook)
         atexit.register(self._on_exit)
@@ -107,6 +121,22 @@ class Probe:
         # Since Python 3.10, all processes on a machine share this clock.
         now = time.perf_counter()
         self._report(kind, self._work_limit, consumer=call.consumer, tag=call.tag, time=now, **details)
+
+    def _wrap_to_report(self, kind: str, method: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(method)
+        def reporting(*args: Any, **kwargs: Any) -> Any:
+            self._report(kind)
+            return method(*args, **kwargs)
+
+        return reporting
+
+    def _wrap_core_consume(self, consume: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(consume)
+        def basic_consume(channel: Any, queue: str, *args: Any, **kwargs: Any) -> Any:
+            self._report("consuming", UNLIMITED, queue=str(queue))
+            return consume(channel, queue, *args, **kwargs)
+
+        return basic_consume
 
     def _wrap_consume(self, consume: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(consume)
@@ -137,10 +167,17 @@ class Probe:
                     self._report("missing queue", queue=str(queue), **place)
                 raise
             if not self._reported["subscribed"]:
-                threading.Thread(target=self._report_positions, name="labkit probe", daemon=True).start()
+                threading.Thread(target=self._report_positions, name=THREAD_NAME, daemon=True).start()
             self._note_subscription(channel)
             is_blocking = isinstance(channel, blocking_connection.BlockingChannel)
-            self._report("subscribed", queue=str(queue), blocking=is_blocking, function=function, **place)
+            self._report(
+                "subscribed",
+                queue=str(queue),
+                blocking=is_blocking,
+                function=function,
+                is_coroutine=inspect.iscoroutinefunction(on_message_callback),
+                **place,
+            )
             return tag
 
         return basic_consume
@@ -198,6 +235,7 @@ class Probe:
             self._calls[thread] = call
             self._report("called")
             self._report_work("started", call)
+            began = time.perf_counter()
             try:
                 callback(channel, method, properties, body)
             except BaseException as error:
@@ -211,12 +249,30 @@ class Probe:
                 raise
             else:
                 self._report_work("ended", call, error="", published=call.has_published)
-                if not call.is_answered and channel.is_open:
-                    self._report("unanswered", function=name)
+                self._note_return(call, name, time.perf_counter() - began)
             finally:
                 self._calls.pop(thread, None)
 
         return on_message
+
+    def _note_return(self, call: Call, function: str, seconds: float) -> None:
+        if seconds > SLOW_CALL:
+            self._report("slow call")
+        if call.auto_ack:
+            self._report("returned after auto-ack")
+        with self._lock:
+            if not call.is_answered and call.channel.is_open:
+                self._unanswered.add((call.channel, call.tag))
+                self._report("unanswered", function=function)
+
+    def _note_late_answer(self, channel: Any, tag: int, multiple: bool) -> None:
+        answered = self._unanswered & {(channel, tag)}
+        if multiple:
+            limit = tag or UNLIMITED
+            answered = {(own, held) for own, held in self._unanswered if own is channel and held <= limit}
+        if answered:
+            self._unanswered -= answered
+            self._report("late answer")
 
     def _report_exception(self, call: Call, function: str, error: BaseException) -> None:
         is_outage = isinstance(error, OUTAGES)
@@ -252,6 +308,7 @@ class Probe:
             self._answers[channel, tag] = method
             if len(self._answers) > MAX_REMEMBERED_ANSWERS:
                 del self._answers[next(iter(self._answers))]
+            self._note_late_answer(channel, tag, multiple)
         for thread, call in self._calls.copy().items():
             is_covered = tag == call.tag or (multiple and not 0 < tag < call.tag)
             if call.channel is channel and tag == call.tag and call.auto_ack:
@@ -269,18 +326,33 @@ class Probe:
                     lines=_script_lines(sys._getframe()),
                     published=call.has_published,
                 )
+            else:
+                self._report("late answer")
 
     def _report_positions(self) -> None:
         """Keep reporting which lines of the script are running: those of callbacks, or else those of all threads."""
-        reported: list[int] = []
+        reported: dict[str, object] = {}
         while True:
             time.sleep(POSITION_INTERVAL)
             with current_frames() as frames:
                 threads = [thread for thread in self._calls.copy() if thread in frames] or frames
                 lines = sorted({line for thread in threads for line in _script_lines(frames[thread])[:1]})
-            if lines != reported:
-                self._report("position", UNLIMITED, lines=lines)
-                reported = lines
+                is_idle = self._is_idle(frames.get(threading.main_thread().ident or 0))
+            has_unanswered = any(channel.is_open for channel, _ in self._unanswered.copy())
+            position: dict[str, object] = {
+                "lines": lines,
+                "is_idle": is_idle,
+                "has_unanswered": has_unanswered,
+            }
+            if position != reported:
+                self._report("position", UNLIMITED, **position)
+                reported = position
+
+    def _is_idle(self, main_frame: FrameType | None) -> bool:
+        """Return True if none of the program's code can run until the next delivery: it has no thread or timer."""
+        others = (thread for thread in threading.enumerate() if thread is not threading.main_thread())
+        has_threads = any(not thread.name.startswith(("pika-", THREAD_NAME)) for thread in others)
+        return not (self._calls or self._reported["timer"] or has_threads) and _is_waiting(main_frame)
 
     def _report_answer(self, call: str) -> None:
         if call == "basic_ack":
@@ -369,6 +441,22 @@ def _script_lines(frame: FrameType | None) -> list[int]:
             lines.append(frame.f_lineno)
         frame = frame.f_back
     return lines
+
+
+def _is_waiting(frame: FrameType | None) -> bool:
+    """Return True if a thread is waiting in ``start_consuming()`` or ``input()``."""
+    if frame is not None and linecache.getline(frame.f_code.co_filename, frame.f_lineno).lstrip().startswith(
+        "input("
+    ):
+        return True
+    while frame is not None:
+        package = frame.f_globals.get("__name__", "").partition(".")[0]
+        if package != "pika" and package not in sys.stdlib_module_names:
+            return False
+        if frame.f_code.co_name == "start_consuming":
+            return True
+        frame = frame.f_back
+    return False
 
 
 def _last_line(error: BaseException) -> int:
