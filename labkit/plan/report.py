@@ -44,11 +44,15 @@ def title(tried: TriedSettings) -> str:
 
 def assuming(text: str, workload: RecordedWorkload, *more: str) -> str:
     """Return the text, followed by whatever had to be assumed about the file and by ``more`` assumptions."""
-    assumptions = [caveat.assumption for caveat in workload.caveats if caveat.assumption]
+    assumptions = _guesses(workload)
     if workload.stand_in_share:
         assumptions.insert(0, "the tasks without an arrival time didn't wait")
     assumptions += more
     return f"{text} (assuming {listed(assumptions)})" if assumptions else text
+
+
+def _guesses(workload: RecordedWorkload) -> list[str]:
+    return [caveat.assumption for caveat in workload.caveats if caveat.assumption]
 
 
 def _decision(tried: TriedSettings) -> str:
@@ -158,9 +162,9 @@ def _without_arrivals(tried: TriedSettings) -> list[str]:
     peak = int(running.max())
     overlap = f"up to {peak:,} tasks ran at the same time" if peak > 1 else "the tasks ran one at a time"
     period = duration(float(ends[-1] - starts[0]))
-    sentences = [
-        f"The work adds up to {duration(float(workload.seconds.sum()))} over a period of {period}, and {overlap}."
-    ]
+    work = f"The work adds up to {duration(float(workload.seconds.sum()))} over a period of {period}, and {overlap}"
+    guesses = _guesses(workload)
+    sentences = [f"{work} (assuming {listed(guesses)})." if guesses else f"{work}."]
     best = tried.best
     target = tried.target
     if target is None:

@@ -90,7 +90,22 @@ def find_arrivals(times: Times, durations: Durations) -> Arrivals:
         )
     _postpone_until_due(arrivals, times)
     _add_caveats(arrivals, times, has_work, too_late)
+    _forget_guessed_starts(arrivals, times, durations)
     return arrivals
+
+
+def _forget_guessed_starts(arrivals: Arrivals, times: Times, durations: Durations) -> None:
+    """Leave a task's start unknown if its wait would rest on a guess, so that no such wait counts as recorded."""
+    columns = times.columns
+    is_arrival_guessed = arrivals.column in columns.guessed and arrivals.column != columns.chosen.arrival
+    if is_arrival_guessed or times.clock_caveats(arrivals.column):
+        arrivals.starts = np.full(times.count, np.nan)
+        return
+    starts = times.merged([name for name in columns.starts if name not in columns.guessed])
+    if not any(caveat.assumption for caveat in durations.caveats):
+        ends = times.merged([name for name in columns.ends if name not in columns.guessed])
+        starts = np.where(np.isnan(starts), ends - durations.seconds, starts)
+    arrivals.starts = starts
 
 
 def _is_too_late(times: Times, name: str, starts: Seconds, seconds: Seconds) -> bool:

@@ -1,17 +1,21 @@
 """Read the tasks in the log of a Celery worker, and recognize other logs so that they can be refused clearly.
 
+Log messages between the rows of a table are recognized too, so that they can be skipped.
+
 Celery's lines may be color-coded, formatted as JSON, or prefixed by Docker, Kubernetes or journald.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 import pandas as pd
 
+from labkit.base.words import called, plural
 from labkit.errors import UsageError
 from labkit.tasks.reading.column_names import is_known
+from labkit.tasks.reading.values import VALUE
 
 # Celery 5.1 and later log "Task NAME[ID] received", earlier versions "Received task: NAME[ID]".
 TASK = r"[^\s\[\]]{1,300}\[([^\s\[\]]{1,200})\]"
@@ -37,6 +41,11 @@ LOG_MARK = re.compile(
     r"(?i)(?:^|[ \[])(?:debug|info|warn(?:ing)?|error|fatal)[\]:/ ]|\[[^\[\]]{0,30}:\d\d:\d\d[^\[\]]{0,30}\]"
     r"|(?:^| )\w+=\S|:\d\d\S{0,20} +[a-z][\w.:\[\]()-]+ [^,;|\t]{10}"
 )
+# How a log message begins: with a tag in brackets or a level, perhaps after the time, and then words.
+LOG_LINE = re.compile(
+    rf"(?:{DATE_AND_TIME}[\s:|-]+)?(?:\[[^\[\]{{}}\"]+\]|(?:DEBUG|INFO|WARN(?:ING)?|ERROR|FATAL|CRITICAL)\b).*[^\W\d]"
+)
+MAX_QUOTED_LENGTH = 40  # characters
 SAMPLE_LINES = 60
 MAX_LINE_LENGTH = 500  # characters that are looked at to tell a log from a table
 EXPORT = "Export a CSV or JSON file with a row for each task and the columns enqueued_at, started_at and finished_at."
@@ -57,6 +66,40 @@ def refuse_other_log(name: str, lines: list[str]) -> None:
     has_header = any(_known_names(line) for line in entries if not CLOCK.search(line))
     if 2 * len(messages) > len(entries) and not has_header:
         raise UsageError(f"{name} looks like a log, but only Celery worker logs are supported.", do=EXPORT)
+
+
+def log_lines(rows: pd.DataFrame, separator: str) -> dict[int, str]:
+    """Return the rows of a table that are log messages, by their index.
+
+    A message doesn't reach the last column, and has no number or time in another cell. So a task with a wrong or a
+    missing value is never taken for one.
+    """
+    if len(rows.columns) < 2:
+        return {}
+    short = rows[rows.iloc[:, -1].fillna("") == ""].fillna("")
+    beginnings = short.iloc[:, 0] + separator + short.iloc[:, 1]
+    messages = {}
+    for index, first, *others in short[beginnings.map(LOG_LINE.match).notna()].itertuples():
+        # Python's logging puts a comma before the milliseconds.
+        if separator == "," and re.fullmatch(DATE_AND_TIME, first):
+            first += separator + others.pop(0)
+        if LOG_LINE.match(first) and not any(map(VALUE.fullmatch, others)):
+            messages[index] = separator.join([first, *others]).rstrip(separator)
+    # If most tasks begin in the same way, as in "[nightly] build,12", these are tasks with bad values.
+    first_cells = rows.iloc[:, 0].drop(list(messages)).head(SAMPLE_LINES).fillna("")
+    lookalikes = sum(bool(LOG_LINE.match(cell)) for cell in first_cells)
+    return {} if 2 * lookalikes > len(first_cells) else messages
+
+
+def skipped_note(lines: Mapping[int, str]) -> str:
+    """Return a sentence, without its period, about the log messages with these line numbers; "" if there are none."""
+    if not lines:
+        return ""
+    first = min(lines)
+    example = f"line {first:,}, {called(lines[first], MAX_QUOTED_LENGTH)!r}"
+    if len(lines) == 1:
+        return f"Skipped {example}, which looks like a log message"
+    return f"Skipped {plural(len(lines), 'line')} that look like log messages, such as {example}"
 
 
 def _known_names(line: str) -> int:

@@ -16,7 +16,7 @@ import pandas as pd
 from labkit.base import checks
 from labkit.base.words import duration, plural
 from labkit.errors import UsageError
-from labkit.tasks.reading import saved_run, standard_workload
+from labkit.tasks.reading import logs, saved_run, standard_workload
 from labkit.tasks.reading.arrivals import ONE_BATCH, Arrivals, as_batch, find_arrivals
 from labkit.tasks.reading.attributes import Attributes, find_attribute_columns, read_attributes
 from labkit.tasks.reading.column_search import find_columns
@@ -106,7 +106,7 @@ def read(
     arrivals.caveats[:0] = times.clock_caveats(arrivals.column)
     workload, order = _workload(arrivals, durations)
     attributes = read_attributes(loaded.iloc[np.flatnonzero(is_task)[order]], attribute_columns, named)
-    return _with_attributes(workload, attributes, table.assumed)
+    return _with_attributes(workload, attributes, table.assumed, logs.skipped_note(table.log_lines))
 
 
 def _read_saved_run(path: Path, named: Mapping[str, str], is_batch: bool) -> RecordedWorkload:
@@ -132,10 +132,8 @@ def _read_standard_workload(path: Path, named: Mapping[str, str], is_batch: bool
     return _with_attributes(workload, read_attributes(rows, columns, named), ". ".join(log.clauses))
 
 
-def _with_attributes(
-    workload: RecordedWorkload, attributes: Attributes, assumed: str = ""
-) -> RecordedWorkload:
-    clauses = [workload.understood, assumed, *attributes.understood]
+def _with_attributes(workload: RecordedWorkload, attributes: Attributes, *notes: str) -> RecordedWorkload:
+    clauses = [workload.understood, *notes, *attributes.understood]
     return replace(
         workload,
         understood=". ".join(filter(None, clauses)),

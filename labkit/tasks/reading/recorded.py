@@ -40,7 +40,8 @@ class RecordedWorkload(Sequence[Task]):
         caveats: Warnings about anything that had to be guessed.
         stand_in_share: The fraction of tasks, from 0 to 1, whose arrival time is unknown, so that the time at which a
             worker picked them up is used instead.
-        waits: How long each task waited in the recording, in seconds (NaN if unknown), or None.
+        waits: How long each task waited in the recording, in seconds (NaN if unknown), or None. A wait that
+            would depend on a guessed column or unit is unknown.
     """
 
     arrivals: Seconds

@@ -16,7 +16,7 @@ import zipfile
 import zlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any
 
@@ -39,6 +39,7 @@ SAMPLE_BYTES, SAMPLE_ROWS = 256 * 1024, 60  # from which encoding, separator, he
 # As opposed to a line of a log, such as "[2026-11-02 09:00:03] …" or "[INFO] …".
 JSON_START = re.compile(r'\{|\[\s*(?:[\[\]{"]|(?:-?[\d.]+(?:[eE][+-]?\d+)?|null)\s*(?:,|\]\s*$)|$)')
 MAX_LATER_FIELDS = 20
+MAX_RECORD_FIELDS = 20  # of an object of numbers that is one task, rather than a number for each task
 MAX_TITLE_ROWS = 2  # that are as wide as the table
 CHUNK_ROWS = 100_000  # parsed at a time, so that the other columns take no memory
 
@@ -48,13 +49,15 @@ class Table:
     """The first rows of a table, and a function that returns some of its columns as a whole.
 
     The index is the number of each row in the file. In a ``local`` table, one for people, "1.234" may be a thousand.
-    ``assumed`` is a clause for the user if the layout of the table had to be guessed.
+    ``assumed`` is a clause for the user if the layout of the table had to be guessed. ``log_lines`` has the log
+    messages that have been skipped so far, by line number.
     """
 
     sample: pd.DataFrame
     load: Callable[[list[str]], pd.DataFrame]
     local: bool = True
     assumed: str = ""
+    log_lines: dict[int, str] = field(default_factory=dict)
 
 
 def open_table(source: Any, sheet: str | None, decimal: str = "") -> Table:
@@ -75,7 +78,7 @@ def open_table(source: Any, sheet: str | None, decimal: str = "") -> Table:
     if not text:
         raise UsageError(f"{source.name} is empty.", do="Export the tasks again.")
     lines = list(io.StringIO(beginning, newline=None))
-    is_json_lines = bool(re.match(r"\{.*\},?\s*[\r\n]\s*\{", text))
+    is_json_lines = bool(re.match(r"\{.*\},?\s*[\r\n]\s*\{", _without_later_log_lines(text)))
     is_json = bool(JSON_START.match(text))
     if (is_json_lines or not is_json) and logs.is_celery_log(lines):
         return _from_celery_log(source, encoding)
@@ -90,7 +93,13 @@ def open_table(source: Any, sheet: str | None, decimal: str = "") -> Table:
     if is_json_lines:
         return _from_json_lines(source, encoding)
     with opened(source) as file:
-        return _from_records(_records(json.loads(file.read().decode(encoding, errors="replace"))))
+        document = json.loads(file.read().decode(encoding, errors="replace"))
+        return _from_durations_by_name(document) or _from_records(_records(document))
+
+
+def _without_later_log_lines(text: str) -> str:
+    first, *others = text.splitlines(keepends=True)
+    return first + "".join(line for line in others if not logs.LOG_LINE.match(line))
 
 
 @contextlib.contextmanager
@@ -167,12 +176,21 @@ def _from_csv(path: Path, encoding: str, lines: list[str], decimal: str) -> Tabl
         "skipinitialspace": True, "skip_blank_lines": False,
     }  # fmt: skip
 
+    log_lines: dict[int, str] = {}
+
+    def without_log_lines(chunk: pd.DataFrame) -> pd.DataFrame:
+        chunk.index += first + 1
+        messages = logs.log_lines(chunk, separator) if len(separator) == 1 else {}
+        log_lines.update(messages)
+        # An empty row keeps its place, so that no bad row moves down into what counts as the footer.
+        chunk.loc[list(messages)] = ""
+        return chunk
+
     def load(columns: list[str], rows: int = MAX_COUNT + 1) -> pd.DataFrame:
         # pandas miscounts the rows to skip if lines end in a bare carriage return, so Python translates them.
         with opened(path) as file, io.TextIOWrapper(file, encoding, errors="replace") as text:
             chunks = pd.read_csv(text, skiprows=first, nrows=rows, chunksize=CHUNK_ROWS, **options)
-            table = pd.concat([chunk[columns] for chunk in chunks])
-        return table.set_axis(table.index + first + 1)
+            return pd.concat([without_log_lines(chunk)[columns] for chunk in chunks])
 
     for number, row in enumerate(heads[separator][first:], first + 1):
         if any(row[len(names) :]):
@@ -180,7 +198,7 @@ def _from_csv(path: Path, encoding: str, lines: list[str], decimal: str) -> Tabl
             what = f"Row {number} of {path.name} has {len(row)} values, but the table has only {width}."
             raise UsageError(what, do=f"Put quotes around any value that contains {separator!r}.")
     # Programs separate by commas, "|" and spaces, and people's spreadsheets by what their numbers leave free.
-    return Table(load(names, SAMPLE_ROWS), load, separator in ";\t", assumed)
+    return Table(load(names, SAMPLE_ROWS), load, separator in ";\t", assumed, log_lines)
 
 
 def _has_fixed_width(rows: list[list[str]]) -> bool:
@@ -297,6 +315,24 @@ def _from_records(records: list[Any]) -> Table:
     return Table(sample, lambda columns: _fields(records, columns), local=False)
 
 
+def _from_durations_by_name(document: Any) -> Table | None:
+    """Return the tasks of a JSON object such as {"test_a": 0.5, "test_b": 6}, or None for any other document."""
+    while isinstance(document, dict) and len(document) == 1:
+        (document,) = document.values()
+    if not isinstance(document, dict):
+        return None
+    durations = [value for value in document.values() if value is not None]
+    if not durations or not all(map(checks.is_number, durations)):
+        return None
+    if len(document) <= MAX_RECORD_FIELDS and (
+        any(map(is_duration, document)) or sum(map(is_known, document)) > 1
+    ):
+        return None
+    frame = pd.DataFrame({"name": list(document), "duration": list(document.values())})
+    assumed = "Each name in the file is a task, and `duration` is the number beside it"
+    return Table(frame.head(SAMPLE_ROWS), frame.__getitem__, local=False, assumed=assumed)
+
+
 def _with_later_fields(sample: pd.DataFrame, batches: Iterable[list[Any]]) -> pd.DataFrame:
     """Add an empty column for each time or duration that only records beyond the sample have."""
     # Only the objects that have a time already are searched, because payloads may have any number of fields.
@@ -337,9 +373,19 @@ def _records(found: Any) -> list[Any]:
 
 
 def _from_json_lines(path: Path, encoding: str) -> Table:
+    log_lines: dict[int, str] = {}
+
+    def json_lines(file: IO[bytes]) -> Iterator[str]:
+        for number, line in enumerate(io.TextIOWrapper(file, encoding, errors="replace"), 1):
+            # A record behind a log's prefix may be a task.
+            if "{" not in line and logs.LOG_LINE.match(line):
+                log_lines[number] = line.strip()
+            else:
+                yield line.strip().rstrip(",")
+
     def batches(size: int) -> Iterator[list[Any]]:
         with opened(path) as file:
-            lines = (line.strip().rstrip(",") for line in io.TextIOWrapper(file, encoding, errors="replace"))
+            lines = json_lines(file)
             while batch := list(itertools.islice(lines, size)):
                 try:
                     records = json.loads(f"[{','.join(filter(None, batch))}]")  # faster than each by itself
@@ -352,4 +398,4 @@ def _from_json_lines(path: Path, encoding: str) -> Table:
         return pd.concat([_fields(batch, columns) for batch in batches(CHUNK_ROWS)], ignore_index=True)
 
     sample = _from_records(next(batches(SAMPLE_ROWS))).sample
-    return Table(_with_later_fields(sample, batches(CHUNK_ROWS)), load, local=False)
+    return Table(_with_later_fields(sample, batches(CHUNK_ROWS)), load, local=False, log_lines=log_lines)
