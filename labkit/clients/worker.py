@@ -402,6 +402,9 @@ class Worker(threading.Thread):
                 return
             if self._names.unanswered:  # only messages without an ID of their own
                 self._names.answered(message.tag, recorded_as or kind)
+            # A handler that blocks the loop also keeps ``stop`` from canceling the subscription earlier.
+            if self._stopping and self._intake is not None and not self._intake.stopping:
+                self._intake.stop()
             if kind == ACKNOWLEDGED:
                 channel.basic_ack(message.tag)
             else:
@@ -483,11 +486,11 @@ class Worker(threading.Thread):
 
     def _wind_down(self) -> None:
         """End the connection once the last task is over."""
-        is_live_pool = self.concurrency > 1 and not self._runner.crashed and not self._link.is_closed
-        # A pool has already stopped its intake, so it would close before a failed task's copy is confirmed.
-        if self._runner.slots.taken or (is_live_pool and self.republishing):
-            # Otherwise each acknowledgement would bring a new task, which would wait for the slowest slot.
-            if is_live_pool and self._intake is not None:
+        is_live = not self._runner.crashed and not self._link.is_closed
+        # A failed task isn't over until its copy is confirmed.
+        if self._runner.slots.taken or (is_live and self.republishing):
+            # Otherwise each acknowledgement would bring a new task, only for it to be requeued.
+            if is_live and self._intake is not None:
                 self._intake.stop()
         elif self._link.is_closed:
             self._link.stop_loop()
@@ -645,9 +648,9 @@ class Worker(threading.Thread):
         self._fill_slots()
 
     def stop(self, timeout: float | None = 10) -> None:
-        """Ask the worker to finish its tasks in progress and disconnect, leaving its other deliveries unacknowledged.
+        """Ask the worker to take no more messages, finish its tasks in progress and disconnect.
 
-        A paused worker is resumed so that it can finish.
+        Its other deliveries stay unacknowledged. A paused worker is resumed so that it can finish.
 
         Args:
             timeout: How long to wait, in seconds. Pass None to return immediately.

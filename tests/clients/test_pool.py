@@ -98,10 +98,36 @@ def test_a_stopping_pool_finishes_every_running_task_and_takes_no_more(lab):
     assert (lab.ledger.counts().done, lab.depth(queue)[0], worker.state) == (3, 3, "stopped")
 
 
-def test_a_stopping_pool_waits_until_a_failed_task_has_reached_its_retry_queue(lab):
+@pytest.mark.parametrize("settings", [{}, {"own_thread": True}, {"poll_interval": 0.01}], ids=str)
+def test_a_stopping_single_worker_takes_no_more_either(lab, settings):
+    gates = Gates(3)
+    queue, worker = start(lab, gates, prefetch=1, **settings)
+    gates.wait_for(1)
+    worker.stop(timeout=None)
+    gates.open()
+    worker.stop(PATIENCE)
+    assert task_ids(lab, Kind.DELIVERED) == task_ids(lab, Kind.ACKNOWLEDGED) == gates.ids[:1]
+    with lab.channel() as channel:
+        method, _, _ = channel.basic_get(queue)
+    assert not method.redelivered
+
+
+def test_a_stopping_worker_with_room_in_its_window_unsubscribes_during_its_task(lab):
+    queue = lab.queue("pool")
+    (worker,) = lab.workers(1, queue, seconds_per_dot=1)
+    lab.publish(queue, tasks.equal(1, cost=3000))
+    until(lambda: worker.current, "the task to start")
+    worker.stop(timeout=None)
+    until(lambda: lab.depth(queue) == (0, 0), "the subscription to end")
+    assert worker.state == "working"
+    worker.crash()
+
+
+@pytest.mark.parametrize("concurrency", [1, 2])
+def test_a_stopping_pool_waits_until_a_failed_task_has_reached_its_retry_queue(lab, concurrency):
     gates = Gates(1, failing=[0])
     retries = lab.retries(lab.queue("pool"), delays=[FOREVER])
-    _, worker = start(lab, gates, concurrency=2, retries=retries)
+    _, worker = start(lab, gates, concurrency=concurrency, own_thread=True, retries=retries)
     gates.wait_for(1)
     worker.stop(timeout=None)
     until(lambda: lab.depth(retries.queue) == (0, 0), "the subscription to end")
