@@ -9,7 +9,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from labkit.base.words import duration, natural, plural, some
+from labkit.base.words import MAX_NAMED, duration, natural, plural, some
 from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import MAX_CAUSES, Cause
 from labkit.watch.readings import MAX_LAG, WorkerReading, one_line
@@ -42,7 +42,7 @@ ADD_DEAD_LETTERS = (
 )
 NO_FIX = "None is needed in that case."
 MAX_LOW_PREFETCH = 10  # a higher prefetch count is rarely what holds a worker back
-MAX_NAMED = 4  # queues in a sentence
+_OTHERS_STAND_BY = "The table marks the other workers as standby."
 KEEP_UP = "Add workers or speed up the tasks"
 
 SKIPPED_ACK = Cause(
@@ -425,6 +425,11 @@ def _vanished(evidence: QueueEvidence) -> Causes:
     return best(bool(evidence.vanished and evidence.now.consumers) and gone)
 
 
+def is_active_everywhere(cause: Cause) -> bool:
+    """Return True for the cause that one worker is the single active consumer of several queues."""
+    return cause.check == _OTHERS_STAND_BY
+
+
 def _single_active(evidence: QueueEvidence) -> Cause | None:
     """Return why only one worker gets the messages, if the queue has a single active consumer."""
     if not evidence.queue or not evidence.queue.setting("single-active-consumer"):
@@ -435,7 +440,7 @@ def _single_active(evidence: QueueEvidence) -> Cause | None:
             return Cause(
                 f"One worker, {worker.load.worker}, is active on {len(queues):,} queues ({some(queues, MAX_NAMED)}),"
                 " while another has no messages. RabbitMQ doesn't spread single active consumers over the workers.",
-                "The table marks the other workers as standby.",
+                _OTHERS_STAND_BY,
                 "Make each worker subscribe to its own share of the queues first, and to the rest later as a standby."
                 " More workers won't help on their own.",
             )

@@ -79,6 +79,8 @@ def _join_symptoms(found: Findings, evidence: QueueEvidence) -> None:
         _join(found, SILENCE, BACKLOG)
     if is_among_queues or (has_spare and not evidence.now.ready):
         _join(found, UNEVEN, BACKLOG)
+    if BACKLOG in found and UNEVEN not in found and uneven_symptoms.is_among_single_active(found[BACKLOG]):
+        found[UNEVEN] = uneven_symptoms.as_uneven(found.pop(BACKLOG), evidence)
 
 
 def _join(found: Findings, problem: Problem, effect: Problem) -> None:

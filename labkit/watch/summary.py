@@ -16,7 +16,7 @@ from labkit.watch.findings import SHARED_PROBLEMS, QueueFinding, importance
 from labkit.watch.queue_watch import DELETED, QueueWatch, clients_of
 from labkit.watch.readings import WorkerReading, one_line
 from labkit.watch.sampler import QueueSampler
-from labkit.watch.uneven_symptoms import in_words
+from labkit.watch.uneven_symptoms import in_words, is_among_single_active
 
 WORKER_HEADS = ("Worker", "Unacked", "Prefetch", "Delivered", "Acked", "Redelivered")
 QUEUE_HEADS = ("Queue", "State", "Workers", "Ready", "Unacked", "Published", "Acked")
@@ -98,6 +98,26 @@ def own_findings(watch: QueueWatch) -> list[QueueFinding]:
     return [finding for finding in watch.findings if finding.problem not in SHARED_PROBLEMS]
 
 
+def _spans_queues(finding: QueueFinding) -> bool:
+    """Return True if each of a worker's queues has this same finding."""
+    return finding.problem == "hoarding" and is_among_single_active(finding)
+
+
+def _joint_findings(watches: Sequence[QueueWatch]) -> list[QueueFinding]:
+    """Return each finding that spans a worker's queues once."""
+    findings: dict[tuple[str, tuple[str, ...]], QueueFinding] = {}
+    for watch in watches:
+        for finding in filter(_spans_queues, watch.findings):
+            key = (watch.vhost, finding.workers)
+            findings[key] = min(findings.get(key, finding), finding, key=importance)
+    return sorted(findings.values(), key=importance)
+
+
+def _separate_findings(watch: QueueWatch) -> list[QueueFinding]:
+    """Return the findings that a report on several queues lists under this one."""
+    return [finding for finding in own_findings(watch) if not _spans_queues(finding)]
+
+
 def shared_findings(sampler: QueueSampler) -> list[QueueFinding]:
     """Return each finding about the broker or a virtual host once."""
     findings: dict[tuple[str, str], QueueFinding] = {}
@@ -116,11 +136,12 @@ def blocks(sampler: QueueSampler, max_rows: int = MAX_ROWS) -> list[Block]:
         return [status(sampler), *queue_blocks(watch, watch.findings, max_rows), *notes(sampler)]
     watches = by_urgency(sampler)
     urgent = [watch for watch in watches if watch.verdict.health in NEEDS_ATTENTION]
-    with_findings = [watch for watch in urgent if any(not each.is_over for each in own_findings(watch))]
+    with_findings = [watch for watch in urgent if any(not each.is_over for each in _separate_findings(watch))]
     warnings = sum(watch.verdict.health == "warning" for watch in watches)
     shown = watches[: max(min(warnings, MAX_QUEUE_ROWS), max_rows)]
     shared = shared_findings(sampler)
     report: list[Block] = [status(sampler), *(finding for finding in shared if finding.warning)]
+    report += _joint_findings(watches)
     if shown:
         report.append(Table(QUEUE_HEADS, [_queue_row(watch, sampler) for watch in shown]))
     if len(shown) < len(watches):
@@ -130,13 +151,13 @@ def blocks(sampler: QueueSampler, max_rows: int = MAX_ROWS) -> list[Block]:
     examples = {watch for group in _by_problem(with_findings) for watch in group[:MAX_LISTED]}
     detailed = [watch for watch in with_findings if watch in examples][:MAX_DETAILED]
     for watch in in_use if len(in_use) <= MAX_LISTED else detailed:
-        report += [Heading(label(watch, sampler)), *queue_blocks(watch, own_findings(watch), max_rows)]
+        report += [Heading(label(watch, sampler)), *queue_blocks(watch, _separate_findings(watch), max_rows)]
     if others := [watch for watch in with_findings if watch not in detailed]:
         report.append(Heading("More findings"))
         for first, *similar in _by_problem(others):
             names = some([label(watch, sampler) for watch in similar], MAX_LISTED)
             report.append(
-                f"{label(first, sampler)}: {own_findings(first)[0].sentence}"
+                f"{label(first, sampler)}: {_separate_findings(first)[0].sentence}"
                 + (names and f" Similar: {names}.")
             )
         report.append("For their details, choose these queues with --queue, or use --json.")
@@ -180,7 +201,8 @@ def queue_blocks(
     """Return the verdict, the findings, the balance and the workers of one queue."""
     now = watch.readings[-1] if watch.readings else None
     report: list[Block] = [*findings]
-    if not any(watch.verdict.sentence == finding.sentence for finding in findings):
+    stated = [*findings, *filter(_spans_queues, watch.findings)]
+    if not any(watch.verdict.sentence == finding.sentence for finding in stated):
         report.insert(0, verdict_text(watch))
     is_stream = bool(now and now.queue and now.queue.type == "stream")
     is_reported = any(each.problem == "hoarding" and each.last_seen is None for each in findings)
@@ -275,7 +297,7 @@ def _by_problem(watches: Sequence[QueueWatch]) -> list[list[QueueWatch]]:
     """Group the watches by their top finding and its most likely cause, keeping their order."""
     groups: dict[tuple[str, bool, str], list[QueueWatch]] = {}
     for watch in watches:
-        finding = own_findings(watch)[0]
+        finding = _separate_findings(watch)[0]
         groups.setdefault((finding.problem, finding.warning, finding.causes[0].check), []).append(watch)
     return list(groups.values())
 

@@ -7,7 +7,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labkit.base.words import some
+from labkit.base.words import MAX_NAMED, natural, plural, some
 from labkit.loads.load import Load
 from labkit.loads.loads import Loads
 from labkit.loads.ownership import UNLISTED
@@ -33,7 +33,6 @@ Explanation = tuple[str, causes.Causes, bool]  # more facts, the causes, and whe
 MIN_DELAY = 1.0  # seconds that a worker's extra messages must take it, on average, to matter
 MIN_STALLED = 5  # messages that arrive one after the other, without any of them being acknowledged
 MAX_CONCURRENCY = 100  # long tasks that one worker may well be processing at once
-MAX_NAMED = 4  # workers or queues in a sentence
 LEVEL_SHARE = 0.7  # of its highest value, above which a load has leveled off
 
 SKEWED_ROUTING = Cause(
@@ -111,6 +110,32 @@ def uneven(evidence: QueueEvidence, statistics_age: float) -> QueueFinding | Non
         is_certain,
         load.peaks[names[0]],
     )
+
+
+def as_uneven(backlog: QueueFinding, evidence: QueueEvidence) -> QueueFinding:
+    """Return a backlog as uneven load, given that it's at a single active consumer while others have nothing to do.
+
+    The words are the same for each of that worker's queues, so that a report can have them once.
+    """
+    worker = next(worker for worker in evidence.active if worker.overall)
+    name = worker.load.worker
+    load = evidence.now.overall_loads[name]
+    spare = sorted(evidence.now.spare_workers, key=natural)
+    return QueueFinding(
+        "hoarding",
+        f"The load is uneven: {name} has {plural(load, 'message')} to process, while {some(spare, MAX_NAMED)}"
+        f" {'has' if len(spare) == 1 else 'have'} none",
+        "That includes the ready messages of the queues that deliver only to this worker.",
+        backlog.causes,
+        (name,),
+        size=load,
+        covers=(backlog.problem,),
+    )
+
+
+def is_among_single_active(finding: QueueFinding) -> bool:
+    """Return True if the finding is about a worker that is the single active consumer of several queues."""
+    return any(map(causes.is_active_everywhere, finding.causes))
 
 
 def is_among_queues(finding: QueueFinding) -> bool:

@@ -10,7 +10,7 @@ import itertools
 import math
 from collections.abc import Sequence
 
-from labkit.base.words import duration, plural, some
+from labkit.base.words import MAX_NAMED, duration, plural, some
 from labkit.watch import causes
 from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import Cause, QueueFinding
@@ -32,7 +32,6 @@ from labkit.watch.windows import (
 MIN_PILE = 10  # messages that are too many to be explained by a few long tasks
 CONSTANT_SHARE = 0.8  # of the most held messages, which the fewest must reach
 MIN_LONG_HELD = 5  # messages
-MAX_NAMED = 3  # workers in a sentence
 
 
 def with_verb(names: Sequence[str], singular: str, several: str) -> str:

@@ -20,9 +20,10 @@ from support.several_queues import Queue, Worker, simulate
 
 from labkit.loads.ownership import UNLISTED
 from labkit.loads.series import LoadSeries
-from labkit.watch import causes, summary
+from labkit.watch import causes, rendering, summary
 from labkit.watch.chart import joint_chart, watch_chart
 from labkit.watch.evidence import QueueEvidence
+from labkit.watch.findings import QueueFinding
 from labkit.watch.joint_loads import joint_loads
 from labkit.watch.sparklines import with_sparklines
 
@@ -53,6 +54,35 @@ def test_one_worker_that_is_active_on_every_shard_is_named_and_is_the_charts_tit
         assert numbers(finding.causes[0].summary) == [4]
         assert not any(causes.KEEP_UP in cause.fix for cause in finding.causes)
         assert watch.uneven_load.share > 0.9
+
+
+@pytest.mark.parametrize("count", [2, 3, 5])
+def test_a_worker_that_is_active_on_every_queue_is_one_finding_of_uneven_load(count):
+    queues = [Queue(f"jobs.{number}", pause=5, single_active=True) for number in range(count)]
+    names = [queue.name for queue in queues]
+    workers = [Worker(name, names, prefetch=1) for name in ("Ada", "Ben")]
+    *_, sampler = replay(simulate(queues, workers, 24))
+    blocks = summary.blocks(sampler)
+    (finding,) = [block for block in blocks if isinstance(block, QueueFinding)]
+    load = sum(queue.ready for queue in queues) + len(workers[0].buffer)
+    assert (finding.problem, finding.warning, finding.workers, finding.size) == (
+        "hoarding",
+        True,
+        ("Ada",),
+        load,
+    )
+    assert finding.title == f"The load is uneven: Ada has {load} messages to process, while Ben has none"
+    text = "\n".join(rendering.text_lines(blocks, 1000))
+    assert (text.count("The load is uneven"), text.count(f"is active on {count} queues")) == (1, 1)
+    assert "healthy system" not in text
+
+
+def test_single_active_consumers_that_are_spread_out_only_have_a_backlog():
+    queues = [Queue(name, pause=2, single_active=True) for name in ("jobs.0", "jobs.1")]
+    watches = simulated(
+        queues, [Worker("Ada", ["jobs.0"], prefetch=1), Worker("Ben", ["jobs.1"], prefetch=1)]
+    )
+    assert [watch.findings[0].problem for watch in watches.values()] == ["too-few-workers"] * 2
 
 
 def test_a_worker_with_a_backlog_from_another_queue_is_busy_rather_than_broken():
