@@ -29,6 +29,15 @@ OWN_WORKLOAD = "own"  # in the list of scenarios
 EXAMPLE_COSTS = "2s, 200ms, 200ms, 2s, 16x200ms"
 ROUND_TRIP_MILLISECONDS = 2000  # for each second of latency, which counts one way
 MAX_FAULTS = 6
+GOALS = {  # by focus
+    "": "Automatic",
+    "time": "Shortest total time",
+    "finish": "Each task finishes soon",
+    "class": "Short waits for the most urgent class",
+    "key": "No customer holds up the others",
+    "order": "Each customer's tasks stay in order",
+    "safety": "No lost or repeated tasks",
+}
 
 
 @dataclass
@@ -78,6 +87,7 @@ class Form:
         self.file = settings.file
         self.worker_kind = settings.worker_kind
         self.in_turn = settings.in_turn
+        self.focus = settings.focus
         self.texts = {
             "costs": settings.costs or EXAMPLE_COSTS,
             "seconds_per_dot": _text(settings.seconds_per_dot),
@@ -110,6 +120,8 @@ class Form:
             self.worker_kind = value
         elif name == "in_turn":
             self.in_turn = value
+        elif name == "focus":
+            self.focus = value
         elif name == "edited":
             self.picks.edited = min(int(value), len(self.picks.picked) - 1)
         elif name in self.texts:
@@ -222,6 +234,7 @@ class Form:
             costs=self.texts["costs"] if self.workload == COSTS else "",
             latency=round_trip / 2,
             in_turn=self.in_turn,
+            focus=self.focus,
         )
 
     def commands(self) -> list[str]:

@@ -14,7 +14,7 @@ from labkit.compare.scenarios import is_built_in
 from labkit.compare.worker_pool import WORKER_KINDS
 from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details
-from labkit.playground.form import MAX_FAULTS, OWN_WORKLOAD
+from labkit.playground.form import GOALS, MAX_FAULTS, OWN_WORKLOAD
 from labkit.tasks.poisson_arrivals import DURATIONS
 
 FOLDER = Path(__file__).with_name("front")
@@ -75,6 +75,7 @@ def _layout() -> jinja2.Template:
         OWN_WORKLOAD=OWN_WORKLOAD,
         RACE=RACE,
         SCENARIOS=SCENARIOS,
+        GOALS=GOALS,
         TABLE=TABLE,
         TABS=TABS,
         WORKER_KINDS=WORKER_KINDS,

@@ -11,7 +11,7 @@ from labkit.base import checks
 from labkit.base.words import without_logins
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.layout import BrokerFeatures
-from labkit.compare.planning import MAX_LATENCY
+from labkit.compare.planning import MAX_LATENCY, checked_focus
 from labkit.compare.rough_plan import RoughPlan, rough_plan
 from labkit.compare.scaling.strategy import Autoscale
 from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
@@ -70,6 +70,8 @@ class Settings:
         in_turn: If True, run the strategies one after another even if they could race side by side.
         simulated: If True, work out the results with the model instead of a broker. This allows any length of run
             and up to 1,000 workers, but no faults. A file's ``speed_up`` is ignored.
+        focus: What the verdict is about; see ``Scenario`` for the choices. An empty string leaves that to the
+            scenario or the workload.
 
     Example:
         >>> settings = Settings.for_scenario("uneven", speeds=(1, 0.5))
@@ -92,6 +94,7 @@ class Settings:
     latency: float = 0.0
     in_turn: bool = False
     simulated: bool = False
+    focus: str = ""
 
     @classmethod
     def for_scenario(cls, name: Scenario | str, **changes: Any) -> Settings:
@@ -210,6 +213,8 @@ class Settings:
             arguments["scenario"] = scenario.name
         if self.in_turn and not self.simulated:
             arguments["in_turn"] = True
+        if self.focus:
+            arguments["focus"] = self.focus
         return arguments
 
     def _speed_up(self) -> float:
@@ -315,6 +320,8 @@ class Settings:
     def _check_controls(self) -> None:
         self._check_workers()
         self._check_strategies()
+        if self.focus:
+            checked_focus(self.focus)
         for fault in self.faults:
             if problem := fault.problem():
                 raise UsageError("A scheduled fault is invalid.", do=problem, field="scheduled_faults")
@@ -454,9 +461,10 @@ class Settings:
         """Return the settings as a dict that can be saved as JSON."""
         saved = {SAVED_KEYS.get(name, name): value for name, value in asdict(self).items()}
         saved["command"] = without_logins(self.command)
-        # Without this key, earlier releases can still open a saved race.
-        if not self.simulated:
-            del saved["simulated"]
+        # Without these keys, earlier releases can still open a saved race.
+        for key in ("simulated", "focus"):
+            if not saved[key]:
+                del saved[key]
         return {**saved, "strategies": [strategy.settings() for strategy in self.strategies]}
 
     @classmethod

@@ -13,6 +13,7 @@ from support.waiting import until
 
 from labkit.base import paths
 from labkit.compare import SCENARIOS, STRATEGIES, Strategy
+from labkit.compare.scenarios import FOCUSES
 from labkit.compare.studies import running
 from labkit.errors import UsageError
 from labkit.playground import Playground, ScheduledFault, Settings, curves_tab, show
@@ -517,3 +518,24 @@ def test_the_curves_tab_refuses_autoscale(page):
     press(page, "tab", "curves")
     assert "grace" not in menu(page, "vary")
     assert drawn(page) is None and "Duplicate" in text(page, "[role=alert]")
+
+
+def test_the_goal_is_automatic_until_one_is_chosen(page):
+    press(page, "tab", "workload")
+    options = shown(page).select("label select[name=focus] option")
+    assert [option["value"] for option in options] == ["", *FOCUSES]
+    assert text(page, "select[name=focus] [selected]") == "Automatic"
+    automatic = page.form.settings
+    assert "focus" not in automatic.code() and "focus" not in automatic.to_dict()
+
+    enter(page, "focus", "finish")
+    chosen = page.form.settings
+    assert page.form.plan.focus == "finish"
+    assert Playground(replace(chosen, simulated=True)).run().focus == "finish"
+    assert 'focus="finish"' in chosen.code() and 'focus="finish"' in replace(chosen, simulated=True).code()
+    assert Settings.from_dict(chosen.to_dict()) == chosen
+    assert SCENARIOS["uneven"].question not in text(page, ".lkp-headline")
+    assert list(replace(chosen, focus="speed").problems()) == ["focus"]
+
+    enter(page, "focus", "")
+    assert page.form.settings == automatic
