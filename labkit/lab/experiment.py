@@ -75,6 +75,7 @@ class Experiment:
         self.sampler: LoadSampler | None = None
         self.supervisor: Supervisor | None = None
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
+        self.missing.is_tapped = taps.has_consumer
         self.depths = FinalDepths(session, self.ledger)
         self.at_end = contextlib.ExitStack()  # what else to call when it ends
         # By latency in seconds, and port.

@@ -155,7 +155,7 @@ class Lab:
         self._taps = OpenTaps()
         self._begin_lock = threading.RLock()  # held while one experiment replaces another
         self.management = self._session.management
-        self.management.alias = self._taps.client_name
+        self.management.tapped_name = self._taps.client_name
         self._experiment = Experiment(self._session, self._taps)
 
     # --- lanes ------------------------------------------------------------------------------

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent import futures
 
 from labkit.base.log import logger
+from labkit.management.api_objects import Channel
 from labkit.programs.program import Program
 from labkit.tap import Tap, TapParameters, TappedConnection
 
@@ -13,6 +14,7 @@ from labkit.tap import Tap, TapParameters, TappedConnection
 class LabTap(Tap):
     """A tap opened by ``Lab.tap``. Entering it in a ``with`` statement gives you its connection parameters."""
 
+    _marks_connections = True
     loads = False  # True: the broker's metrics are taken for its clients, too
     is_automatic = False  # True: ``Lab.program`` opened it, for one experiment
     # Called once, with the tap, when it is closed.
@@ -29,6 +31,17 @@ class LabTap(Tap):
         except (TimeoutError, futures.TimeoutError, futures.CancelledError, RuntimeError):
             logger.debug("Could not list the tap's connections", exc_info=True)
             return []
+
+    def client_name(self, channel: Channel) -> str | None:
+        """Return the recorded name of the client behind one of the API's channels, or None if it isn't this tap's."""
+        if channel.tap_id:
+            return self._recorder.marked_name(channel.tap_id)
+        # The API can list a channel after its connection is gone.
+        return self._recorder.recent_consumer(channel.tags)
+
+    def reserve_names(self, names: Iterable[str]) -> None:
+        """Keep these names for the lab's programs that have them, whatever the others call their connections."""
+        self._recorder.program_names |= frozenset(names)
 
     def connections_of(self, program: Program) -> list[TappedConnection]:
         """Return this program's open connections."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 
@@ -40,6 +40,7 @@ class MissingTasks:
         self.taken = (
             0  # tasks that such consumers have received, as far as it is counted; None are asked for at first
         )
+        self.is_tapped: Callable[[str], bool] = lambda _: False  # by consumer tag
         self.client_queues: set[str] = set()  # those that the lab's own clients publish to or consume from
         self._dead_letter_queues: set[str] = set()  # as far as they have been looked up
         self._session, self._ledger, self._queues, self._workers = session, ledger, queues, workers
@@ -88,7 +89,7 @@ class MissingTasks:
         api = self._session.management
         known_tags = {tag for worker in self._workers for tag in worker.consumer_tags}
         tags = {consumer.tag for consumer in api.consumers(queue)} - known_tags
-        self.others = self.others or any(api.alias((tag,)) is None for tag in tags)
+        self.others = self.others or not all(map(self.is_tapped, tags))
 
     def without_leader(self) -> bool:
         """Return True if a queue's node is down and no other has taken over: the queue seems to be empty then."""

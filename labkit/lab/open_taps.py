@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -13,10 +12,16 @@ from labkit.brokers.node_config import free_port
 from labkit.errors import PortTakenError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Ledger
+from labkit.management.api_objects import Channel
 from labkit.management.topology import Topology
 
 if TYPE_CHECKING:
     from labkit.lab.lab_tap import LabTap
+
+GLOBAL_QOS_DENIED = (
+    4,
+    3,
+)  # from this version on, a channel-wide limit counts as a per-consumer one by default
 
 
 class OpenTaps(list["LabTap"]):
@@ -45,6 +50,9 @@ class OpenTaps(list["LabTap"]):
         except PortTakenError as error:
             raise port_taken(port, session.broker) from error
         tap.on_close = self.remove
+        # Somebody else's broker may have a default prefetch count, or refuse channel-wide limits.
+        is_own = session.broker.kind != "remote"
+        tap._recorder.trusts_shared_limits = is_own and (0,) < session.version < GLOBAL_QOS_DENIED
         # A fixed port is for programs that are started outside the lab, which nothing else would measure.
         tap.loads = bool(port) if loads is None else loads
         self.append(tap)
@@ -73,9 +81,16 @@ class OpenTaps(list["LabTap"]):
         for tap in self:
             tap.follow(ledger)
 
-    def client_name(self, consumer_tags: Collection[str]) -> str | None:
-        """Return the name of the client with one of these tags: the broker only sees the tap's connection."""
-        return next((name for tap in self if (name := tap.worker(consumer_tags))), None)
+    def client_name(self, channel: Channel) -> str | None:
+        """Return the recorded name of the client behind a channel, or None if it didn't come through these taps."""
+        for tap in self:
+            if name := tap.client_name(channel):
+                return name
+        return None
+
+    def has_consumer(self, tag: str) -> bool:
+        """Return True if a client of these taps uses this consumer tag."""
+        return any(tap.worker([tag]) for tap in self)
 
     @property
     def latest_parameters(self) -> pika.ConnectionParameters | None:

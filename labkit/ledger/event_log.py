@@ -322,6 +322,11 @@ class LockedLog:
         self.moment = moment = time.perf_counter()
         return moment
 
+    @property
+    def time(self) -> float:
+        """The time that the batch's events get, in seconds since the ledger was created."""
+        return (self.moment or time.perf_counter()) - self._log._began
+
     def record(
         self,
         kind: int,

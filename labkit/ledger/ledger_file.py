@@ -19,6 +19,7 @@ from labkit.ledger.events import Kind
 from labkit.ledger.evidence import MOST_PARALLEL
 from labkit.ledger.lab_actions import Action, Cleanup, LabAction
 from labkit.ledger.ledger import Ledger
+from labkit.ledger.limits import ChannelLimits, ConsumerLimit, Limits, QosMistake, UnusedQos
 from labkit.ledger.notices import Notice, NoticeKind
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.roster import Roster
@@ -33,11 +34,12 @@ FORMAT = 6
 LONGEST_LINE = 100_000_000  # characters; the broker's counts of a long run with many workers are one line
 PREFETCH_RANGE = (0, 65_535)
 PRIORITY_RANGE = (-(2**31), 2**31 - 1)  # of a consumer
+MAX_HELD = 2**63  # messages on one channel
 T = TypeVar("T")
 _SETUP_TYPES = {
     name: wanted
     for name, wanted in get_type_hints(WorkerSetup).items()
-    if name not in ("subscription", "changes")
+    if name not in ("subscription", "changes", "limits")
 }
 
 
@@ -228,7 +230,39 @@ def _worker(saved: Any) -> WorkerSetup:
     changes = []
     for time, name, value in saved.get("changes", ()):
         changes.append(Change(_finite(time), name, _typed(name, value, _SETUP_TYPES[name])))
-    return WorkerSetup(**values, changes=tuple(changes))
+    limits = tuple(map(_limits, _objects(saved, "limits")))
+    return WorkerSetup(**values, changes=tuple(changes), limits=limits)
+
+
+def _limits(saved: dict[str, Any]) -> Limits:
+    unused = []
+    for call in _objects(saved, "unused"):
+        prefetch = _whole(call, "prefetch", *PREFETCH_RANGE) or 0
+        mistake = _typed("mistake", call["mistake"], QosMistake)
+        unused.append(UnusedQos(prefetch, _field(call, "channel_wide", False), mistake))
+    channels = tuple(map(_channel_limits, _objects(saved, "channels")))
+    return Limits(_finite(saved["time"]), channels, tuple(unused))
+
+
+def _channel_limits(saved: dict[str, Any]) -> ChannelLimits:
+    consumers = []
+    for consumer in _objects(saved, "consumers"):
+        prefetch = _whole(consumer, "prefetch", *PREFETCH_RANGE)
+        automatic = _field(consumer, "automatic", False)
+        consumers.append(ConsumerLimit(_field(consumer, "queue", ""), prefetch, automatic))
+    return ChannelLimits(
+        consumers=tuple(consumers),
+        shared=_whole(saved, "shared", *PREFETCH_RANGE),
+        kept=_whole(saved, "kept", 0, MAX_HELD) or 0,
+        surplus=_whole(saved, "surplus", 0, MAX_HELD) or 0,
+    )
+
+
+def _objects(entry: dict[str, Any], name: str) -> list[dict[str, Any]]:
+    """Return an optional field that is a list of objects."""
+    objects: list[Any] = _field(entry, name, [])
+    _require(all(isinstance(value, dict) for value in objects), f"the field {name!r} has the wrong type")
+    return objects
 
 
 def _typed(name: str, value: Any, wanted: Any) -> Any:
@@ -289,6 +323,7 @@ def _queues(header: dict[str, Any]) -> dict[str, QueueSettings]:
             delivery_limit=_whole(fields, "delivery_limit", 0, 2**64),
             drops_by=_field(fields, "drops_by", ""),
             dead_end=_field(fields, "dead_end", ""),
+            single_active=_field(fields, "single_active", False),
         )
         for name, fields in saved.items()
     }

@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit.base import checks
+from labkit.ledger.limits import Limits
 from labkit.ledger.worker_setup import Change, Subscription, WorkerSetup
 
 # A tap or the hands-on panel may run for days, so only the latest are kept.
@@ -95,6 +96,14 @@ class Roster:
             setup = self.present(name)
             if setup is not None:
                 self.amend(name, changes=(*setup.changes, change)[-MAX_CHANGES:])
+
+    def record_limits(self, name: str, limits: Limits, *, replaces_last: bool = False) -> None:
+        """Record the limits that the running program with this name has from now on."""
+        with self._lock:
+            setup = self.present(name)
+            if setup is not None and setup.kind == "program":
+                earlier = setup.limits[:-1] if replaces_last else setup.limits
+                self.amend(name, limits=(*earlier, limits)[-MAX_CHANGES:])
 
     def record_consumer(self, seen: WorkerSetup, pid: int | None, time: float, *, reconnected: bool) -> None:
         """Record what a tap has ``seen`` of a client, which is on a new connection if it ``reconnected``."""

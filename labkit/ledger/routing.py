@@ -33,6 +33,7 @@ class QueueSettings:
     delivery_limit: int | None = None
     drops_by: str = ""
     dead_end: str = ""
+    single_active: bool = False  # it delivers to only one consumer at a time
 
 
 @dataclass
@@ -60,6 +61,8 @@ class Routing:
             return
         # A worker may declare a durable queue in place of a non-durable one that a restart has deleted.
         settings = self.queues.get(queue.name, QueueSettings(queue.type, bool(queue.durable)))
+        if queue.arguments.get("x-single-active-consumer"):
+            settings = replace(settings, single_active=True)
         limit = queue.setting("delivery-limit")
         if isinstance(limit, int) and limit >= 0:
             settings = replace(settings, delivery_limit=int(limit))

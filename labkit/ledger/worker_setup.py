@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
 from typing import Any, Literal, NamedTuple
 
+from labkit.ledger.limits import Limits
+
 WorkerKind = Literal["thread", "process", "program", "simulated"]
 
 
@@ -95,6 +97,8 @@ class WorkerSetup:
         retry_delays: The delays of its ``retries``, in seconds.
         retry_limit: The number of attempts that its ``retries`` allowed.
         changes: The ``time``, ``setting`` and ``value`` of each later change, such as a new speed.
+        limits: For a program that a tap observed, its prefetch limits after each change: the ``time``, and its
+            ``channels``, each with its ``consumers``, its ``shared`` limit and what canceled consumers have ``kept``.
     """
 
     name: str
@@ -119,6 +123,7 @@ class WorkerSetup:
     crash_in: int | None = None
     crash_when: str | None = None
     changes: tuple[Change, ...] = ()
+    limits: tuple[Limits, ...] = ()
 
     def history(self, setting: str) -> list[Any]:
         """Return each value that a setting has had, oldest first."""

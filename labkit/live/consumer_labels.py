@@ -4,7 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from labkit.base.words import prefetch_limit
 from labkit.ledger.routing import Subscription
+from labkit.ledger.windows import Window
+
+
+def window_label(window: Window) -> str:
+    """Return "prefetch 3", or "can hold 3" if no single count says that; "" if the window is uncertain."""
+    if window.capacity is None:
+        return ""
+    if window.limit and not window.prefetch:
+        return f"can hold {window.limit:,}"
+    return prefetch_limit(window.prefetch or None)
 
 
 def prefetch_by_queue(subscription: Subscription, queues: Sequence[str]) -> str:

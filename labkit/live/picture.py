@@ -12,8 +12,9 @@ from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.routing import Subscription
+from labkit.ledger.windows import window_at
 from labkit.live import captions
-from labkit.live.consumer_labels import prefetch_by_queue, priority_label
+from labkit.live.consumer_labels import prefetch_by_queue, priority_label, window_label
 from labkit.live.dispatch import Dispatch, short_name
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, Pool, QueueRow, Scene, Slot, Token, WorkerRow
@@ -319,7 +320,8 @@ class Picture:
         self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks, load: Load | None
     ) -> WorkerRow:
         subscription = self._routing.subscriptions.get(worker.name)
-        prefetch = subscription.prefetch if subscription else load.prefetch if load else None
+        window = window_at(self._routing, worker.name, self.now, worker.unacknowledged)
+        prefetch = window.limit
         polls = subscription is not None and subscription.polls
         if polls:
             setting = "polls"
@@ -328,8 +330,11 @@ class Picture:
             setting = "auto-ack"
         elif subscription and subscription.prefetches:
             setting = prefetch_by_queue(subscription, self._queues_of(subscription))
+        elif subscription is None and load:
+            prefetch = load.prefetch
+            setting = prefetch_limit(prefetch or None)
         else:
-            setting = "" if prefetch is None else prefetch_limit(prefetch or None)
+            setting = window_label(window)
         if subscription and (priority := priority_label(subscription, self._queues_of(subscription))):
             setting += f", {priority}"
         rows = self._rows_of_worker(worker) or [0]
@@ -338,15 +343,13 @@ class Picture:
         tray = tasks.finished[-self._tray_size() :] if has_row else []
         has_pool = len(tasks.slots) > 1
         slot = self._slot(worker, log, None if has_pool else tasks.slots[0])
-        if subscription and subscription.prefetches and prefetch:
-            prefetch = sum(subscription.prefetches)
         return WorkerRow(
             name=worker.name,
             status=self._status(worker, log, tasks),
             queue=rows[0],
             queues=rows,
             polls=polls,
-            prefetch=prefetch or 0,
+            prefetch=prefetch,
             setting=setting,
             current=slot["current"],
             progress=slot["progress"],
@@ -380,9 +383,8 @@ class Picture:
         if size <= MAX_SLOTS and size * len(self.state.workers) <= MAX_TEAM_SLOTS:
             slots = [self._slot(worker, log, delivery) for delivery in tasks.slots]
         room = 0
-        subscription = self._routing.subscriptions.get(worker.name)
-        if subscription and subscription.prefetch and not (subscription.polls or worker.auto_ack):
-            limit = sum(map(subscription.prefetch_of, subscription.queues)) or subscription.prefetch
+        limit = window_at(self._routing, worker.name, self.now, worker.unacknowledged).limit
+        if limit and not worker.auto_ack:
             # A running task that has been acknowledged no longer counts, and new tasks go to the free slots first.
             room = max(0, limit - worker.unacknowledged - (size - tasks.busy))
         return Pool(size=size, busy=tasks.busy, slots=slots, room=room)

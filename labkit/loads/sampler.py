@@ -33,6 +33,7 @@ from labkit.loads.load import COUNTED, Load, RunningTotal, total
 from labkit.loads.loads import Loads
 from labkit.loads.reconcile import certain_deliveries, expected_loads
 from labkit.loads.samples import Depth, QueueSample, Sample
+from labkit.loads.worker_names import WorkerNames
 from labkit.management import Management
 from labkit.management.api_objects import DEFAULT_AGE, Channel, Queue
 from labkit.management.prometheus import Raft
@@ -92,6 +93,7 @@ class LoadSampler(threading.Thread):
         self._management = management.copy()
         self._queues = list(queues)
         self._ledger = ledger
+        self._names = WorkerNames(ledger)
         self._interval = interval
         self._depth = depth
         self._raft = raft
@@ -238,7 +240,7 @@ class LoadSampler(threading.Thread):
         self._queues += set(self.extra_queues()).difference(self._queues)
         for name in self._queues:
             self.carryover.begin(name)
-        channels = self.carryover.current(self._management.channels())
+        channels = self._names.apply(self.carryover.current(self._management.channels()), self._queues)
         self._count_channels({channel.name: channel for channel in channels})
         self._read_age()
         queues = self._read_queues()
@@ -315,8 +317,14 @@ class LoadSampler(threading.Thread):
         self._channel_baselines = {
             name: baseline for name, baseline in self._channel_baselines.items() if name in channels
         }
+        watched = {
+            name for name, channel in channels.items() if not set(self._queues).isdisjoint(channel.queues)
+        }
+        connections = {channels[name].connection for name in watched}
         for name, channel in channels.items():
-            if name in self._channel_totals or not set(self._queues).isdisjoint(channel.queues):
+            # A worker's other channel may still hold the messages of a canceled consumer.
+            has_kept = channel.connection in connections and channel.unacknowledged and not channel.queues
+            if name in self._channel_totals or name in watched or has_kept:
                 baseline = replace(self._channel_baselines.get(name, Load("")), worker=channel.worker)
                 running = self._channel_totals.setdefault(name, RunningTotal(baseline))
                 running.update(Load.of_channel(channel))

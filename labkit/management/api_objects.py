@@ -29,6 +29,8 @@ DROPPING = ("max-length", "max-length-bytes", "message-ttl", "expires", "deliver
 POLLED_QUEUE = "polled_queue"
 # Workers of different runs can share a name, so the lab's workers identify their run in this client property.
 RUN_ID = "labkit_run"
+# The broker only sees a tap's own connections, so a lab's tap tells them apart in this client property.
+TAP_ID = "labkit_tap"
 
 Row = Mapping[str, Any]  # one object of an answer
 
@@ -211,6 +213,7 @@ class Connection:
         polled_queue: For a polling worker, the first queue that it polls.
         heartbeat: The heartbeat timeout in seconds, or 0 if heartbeats are off.
         run_id: For a worker thread of a lab, the run that it belongs to.
+        tap_id: For a connection through a lab's tap, what the tap knows it by.
     """
 
     name: str
@@ -222,6 +225,7 @@ class Connection:
     polled_queue: str = ""
     heartbeat: int = 0
     run_id: str = field(default="", repr=False)
+    tap_id: str = field(default="", repr=False)
 
     @property
     def label(self) -> str:
@@ -242,6 +246,7 @@ class Connection:
             polled_queue=string_at(row, "client_properties", POLLED_QUEUE),
             heartbeat=integer_at(row, "timeout"),
             run_id=string_at(row, "client_properties", RUN_ID),
+            tap_id=string_at(row, "client_properties", TAP_ID),
         )
 
 
@@ -349,6 +354,7 @@ class Channel:
             ``unacknowledged`` is 0.
         standby: The queues for which it only stands by, as with a single active consumer.
         run_id: For a worker thread of a lab, the run that it belongs to.
+        tap_id: For a connection through a lab's tap, what the tap knows it by.
     """
 
     name: str
@@ -365,6 +371,7 @@ class Channel:
     reported: bool = True
     standby: tuple[str, ...] = ()
     run_id: str = field(default="", repr=False)
+    tap_id: str = field(default="", repr=False)
 
     @property
     def consumer_count(self) -> int:
@@ -403,6 +410,7 @@ class Channel:
             reported=reported,
             standby=tuple(sorted(standby)),
             run_id=client.run_id if client else "",
+            tap_id=client.tap_id if client else "",
             **counts,
         )
 

@@ -98,6 +98,8 @@ class Management(ApiClient):
         self.vhost = vhost
         # Returns the worker's name for its consumer tags, if another part of the lab knows a better one.
         self.alias: Callable[[Sequence[str]], str | None] = lambda _: None
+        # Returns the name under which a lab's tap records a channel's connection, if it goes through one.
+        self.tapped_name: Callable[[Channel], str | None] = lambda _: None
         self.connection_prefix = ""  # what a connection's name has in front of the worker's name
         self.shared_channels: SharedListing[Channel] | None = None  # shared with the other lanes
         self.closed_channels: frozenset[str] = frozenset()  # left out of listings, which may lag behind
@@ -115,6 +117,7 @@ class Management(ApiClient):
         """Return a client with the same settings and its own connections, for use in another thread."""
         other = Management(self._urls, self.username, self._password, self.vhost, self.timeout)
         other.alias = self.alias
+        other.tapped_name = self.tapped_name
         other.keep_alive = self.keep_alive
         other.connection_prefix = self.connection_prefix
         other.shared_channels = self.shared_channels
@@ -199,8 +202,9 @@ class Management(ApiClient):
         """List the open channels, each with its worker's name and its queues.
 
         The worker's name is the first of these that is available: the result of the ``alias`` callback, the name
-        that the client gave its connection, or a consumer tag that the client chose. Failing that, it is the name of
-        the client library plus the client's port. With Docker, that port differs from the one the client really uses.
+        under which a lab's tap records the connection, the name that the client gave its connection, or a consumer tag
+        that the client chose. Failing that, it is the name of the client library plus the client's port. With Docker,
+        that port differs from the one the client really uses. A name is only a label, which two connections can share.
         """
         shared = self.shared_channels
         channels = self._list_channels() if shared is None else shared.get(self._list_channels)
@@ -229,7 +233,8 @@ class Management(ApiClient):
         return [channel for channel in found if channel.connection]
 
     def _worker_name(self, channel: Channel) -> str:
-        return self.alias(channel.tags) or channel.worker.removeprefix(self.connection_prefix)
+        name = self.alias(channel.tags) or self.tapped_name(channel)
+        return name or channel.worker.removeprefix(self.connection_prefix)
 
     # ---- nodes --------------------------------------------------------------------------------
 

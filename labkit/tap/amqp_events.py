@@ -137,6 +137,20 @@ class Returned(NamedTuple):
     message: Message
 
 
+class QosSet(NamedTuple):
+    """The client has set a prefetch count for its next consumers, or one that is ``channel_wide``; 0 is no limit."""
+
+    channel: int
+    prefetch: int
+    channel_wide: bool
+
+
+class ChannelEnded(NamedTuple):
+    """A channel that had a consumer or a prefetch count has ended, so its number is free again."""
+
+    channel: int
+
+
 class Subscribed(NamedTuple):
     """A consumer has subscribed; ``prefetch`` 0 is no limit, ``automatic`` means that it needs no acknowledgements."""
 

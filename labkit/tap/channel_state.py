@@ -19,6 +19,7 @@ from labkit.tap import amqp_events
 from labkit.tap.amqp_events import Answered, Delivered, Message, Published, Requeued, Subscribed
 
 MOST_UNREAD = 200  # methods that are remembered until the broker shows that it has read them
+MAX_LEAVING = 100  # consumers that are remembered after a cancellation that the broker doesn't confirm
 ROUND_TRIP = 0.5  # seconds within which the broker closes a channel after the method that it refuses
 _B, _Q = spec.Basic, spec.Queue
 # What the client has asked for, by the broker's answer.
@@ -44,6 +45,8 @@ class ChannelState:
         self._requests: list[Any] = []  # that the broker has not answered yet
         self._last_queue = ""  # the queue that was declared last: what an empty name means
         self._prefetch = self._shared_prefetch = 0  # of each new consumer, and (global) of all together
+        self._has_limits = False  # it has had a consumer or a prefetch count
+        self._leaving: deque[Subscribed] = deque(maxlen=MAX_LEAVING)  # canceled, with deliveries in flight
         self._held: dict[int, None] = {}  # delivery tags that wait for an answer
         self._confirms, self._publish_number = False, 0
         self._unconfirmed: dict[int, None] = {}  # publish numbers
@@ -130,10 +133,14 @@ class ChannelState:
             self._shared_prefetch = method.prefetch_count or 0
         else:
             self._prefetch = method.prefetch_count or 0
-        return ()
+            self._shared_prefetch = 0
+        self._has_limits = True
+        return [amqp_events.QosSet(self.number, method.prefetch_count or 0, bool(method.global_qos))]
 
     def _subscription(self, consume: Any, tag: str) -> Subscribed:
-        queue, prefetch = text(consume.queue) or self._last_queue, self._prefetch or self._shared_prefetch
+        queue = text(consume.queue) or self._last_queue
+        prefetch = min(self._prefetch, self._shared_prefetch) or self._prefetch or self._shared_prefetch
+        self._has_limits = True
         return Subscribed(self.number, tag, queue, bool(consume.no_ack), prefetch)
 
     def _expected_consumer(self, tag: str) -> Subscribed:
@@ -141,6 +148,9 @@ class ChannelState:
         for request in self._requests:
             if isinstance(request, _B.Consume) and request.consumer_tag in (tag, "", None):
                 return self._subscription(request, tag)
+        for consumer in reversed(self._leaving):
+            if consumer.tag == tag:
+                return consumer
         # With nowait the client need not name a tag.
         return self.consumers.get("") or Subscribed(self.number, tag, "", False, 0)
 
@@ -149,6 +159,12 @@ class ChannelState:
         if consumer := self.consumers.get(method.consumer_tag):
             yield amqp_events.ConsumerCancelled(self.number, method.consumer_tag, consumer.queue)
         yield from self.unsubscribed(method)
+
+    def cancel_requested(self, method: Any) -> Iterator[Any]:
+        """Take a basic.cancel of the client's. With ``nowait``, it gets no answer."""
+        if method.nowait and method.consumer_tag in self.consumers:
+            self._leaving.append(self.consumers[method.consumer_tag])
+            yield from self.unsubscribed(method)
 
     def unsubscribed(self, method: Any) -> Iterator[Any]:
         if self.consumers.pop(method.consumer_tag, None):
@@ -221,6 +237,8 @@ class ChannelState:
     def ended(self, reason: str = "") -> Iterator[Any]:
         """Yield what follows from the channel's end: the broker requeues what was held on it."""
         self.rolled_back()
+        if self._has_limits:
+            yield amqp_events.ChannelEnded(self.number)
         yield from [Requeued(self.number, tag, reason) for tag in self._held]
         yield from [amqp_events.Unsubscribed(self.number, tag) for tag in self.consumers]
 

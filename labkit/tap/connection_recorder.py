@@ -27,6 +27,7 @@ from labkit.ledger.notices import NoticeKind
 from labkit.ledger.worker_setup import Subscription, WorkerSetup
 from labkit.tap import amqp_events
 from labkit.tap.attempts import attempt_in
+from labkit.tap.limit_tracker import ConnectionLimits, joint_limits
 from labkit.tap.retries import Copy, Original, Publish, Tag
 from labkit.tap.task_queues import is_dramatiq_delay_queue
 from labkit.tap.traffic_recorder import HeldDelivery, TrafficRecorder, WorkWatcher, routing_keys
@@ -63,6 +64,8 @@ class ConnectionRecorder:
         self.delivered = self.acknowledged = self.redelivered = self.published = 0
         self.blocked = False  # by a resource alarm: the broker has not read what it published last
         self.consumers: dict[tuple[int, str], amqp_events.Subscribed] = {}  # by channel and consumer tag
+        self.limits = ConnectionLimits(trusts_shared=recorder.trusts_shared_limits)
+        self._only_kept_changed = False  # in the latest record of its limits
         self.held: dict[Tag, HeldDelivery] = {}
         self.due_times: dict[
             Tag, float
@@ -98,6 +101,9 @@ class ConnectionRecorder:
             if kind is Kind.CRASHED and self._watcher.has_exited(self.name):
                 kind = Kind.STOPPED
                 reason = "it exited without closing its connection"
+        self.limits.clear()
+        if self.siblings:
+            self.siblings[0]._record_limits()
         for tag, held in list(self.held.items()):
             not_due = self.due_times.get(tag, 0.0) > time.time()
             self._take_held(tag)
@@ -125,6 +131,7 @@ class ConnectionRecorder:
             session.change_mode(modes.get(self.session.mode, self.session.mode))
         if self.worker_consumers:
             self._record_subscription()
+            self._record_limits()
         numbers = itertools.count(1)
         for sibling in self.siblings:
             sibling.session = session
@@ -143,14 +150,18 @@ class ConnectionRecorder:
             if not self.is_worker and (worker := self.recorder.worker_to_join(self, event.queue)):
                 self._join(worker)
             self.consumers[event.channel, event.tag] = event
+            self.limits[event.channel].subscribed(event)
             self.recorder.remember_consumer(event.tag, self)
             self._record_subscription()
+            self._record_limits()
             if not self.recorder.queues.dead_letters(event.queue):  # a policy may say so
                 self.recorder.request_topology()
             if not self._is_watched(event.tag, event.automatic):
                 self._update_mode()
             elif sum(consumer.queue == event.queue for consumer in self.consumers.values()) > 1:
                 self.recorder.ledger.record_notice(NoticeKind.SECOND_SUBSCRIPTION, self.name, event.queue)
+        else:
+            self.limits[event.channel].mark_as_used()
 
     def _is_watched(self, consumer: str, automatic: bool) -> bool:
         """Return True if a probe shows this client's work, and if so, record how the client acknowledges."""
@@ -192,6 +203,39 @@ class ConnectionRecorder:
 
     def _unsubscribed(self, event: amqp_events.Unsubscribed) -> None:
         self.consumers.pop((event.channel, event.tag), None)
+        if event.channel in self.limits:
+            self.limits[event.channel].unsubscribed(event.tag)
+            self._record_limits()
+
+    def _qos_set(self, event: amqp_events.QosSet) -> None:
+        tracker = self.limits[event.channel]
+        tracker.qos_set(event)
+        before = self.consumers.copy()
+        for (channel, tag), consumer in before.items():
+            if channel == event.channel and (prefetch := tracker.prefetch_of(tag)) is not None:
+                self.consumers[channel, tag] = consumer._replace(prefetch=prefetch)
+        if self.consumers != before:
+            self._record_subscription()
+            if self._watcher is None:
+                self._update_mode()
+        self._record_limits()
+
+    def _channel_ended(self, event: amqp_events.ChannelEnded) -> None:
+        if self.limits.pop(event.channel, None) is not None:
+            self._record_limits()
+
+    def _record_limits(self, *, only_kept: bool = False) -> None:
+        """Record the limits of all of the worker's connections, once it has subscribed.
+
+        Of several changes in a row to ``only_kept`` messages, just the latest stays in the record.
+        """
+        if not (self.is_worker or self.consumers):
+            return
+        first = self.siblings[0]
+        limits = joint_limits([sibling.limits for sibling in self.siblings], self.recorder.locked.time)
+        replaces_last = only_kept and first._only_kept_changed
+        self.recorder.ledger.routing.roster.record_limits(self.name, limits, replaces_last=replaces_last)
+        first._only_kept_changed = only_kept
 
     def _update_mode(self) -> None:
         """Record how many tasks the client does in parallel: one, if its only consumer has a prefetch count of 1.
@@ -204,7 +248,7 @@ class ConnectionRecorder:
             if not self.is_worker:
                 self.session.change_mode(self.recorder.auto_ack_mode)
             return
-        one_by_one = len(manual) == 1 and manual[0].prefetch == 1
+        one_by_one = len(manual) == 1 and manual[0].prefetch == 1 and len(self.held) <= 1
         if self.session.mode != FOREIGN or not (self.held or len(consumers) > 1):
             self.session.change_mode(self._foreign_mode(one_by_one))
 
@@ -256,6 +300,8 @@ class ConnectionRecorder:
         if not event.automatic:
             self.held[tag] = HeldDelivery(task_id, number, event, original)
             self._held_tags[message.fingerprint] = tag
+            if self.limits[event.channel].delivered(event) and self.consumers:
+                self._record_limits(only_kept=True)
             self.recorder.retries.delivered(original)
             if attempt.due:
                 self.due_times[tag] = attempt.due
@@ -273,6 +319,8 @@ class ConnectionRecorder:
             if self._watcher is not None:
                 retried = held.original.copy is not None
                 self._watcher.released(held.number, retried=retried, moment=self.recorder.locked.moment)
+            if tag[0] in self.limits and self.limits[tag[0]].released(tag[1]) and self.consumers:
+                self._record_limits(only_kept=True)
             fingerprint = held.event.message.fingerprint
             if self._held_tags.get(fingerprint) == tag:
                 del self._held_tags[fingerprint]
@@ -468,6 +516,8 @@ HANDLERS: dict[type, Callable[[ConnectionRecorder, Any], None]] = {
     amqp_events.Published: ConnectionRecorder._published,
     amqp_events.Confirmed: ConnectionRecorder._confirmed,
     amqp_events.Returned: ConnectionRecorder._returned,
+    amqp_events.QosSet: ConnectionRecorder._qos_set,
+    amqp_events.ChannelEnded: ConnectionRecorder._channel_ended,
     amqp_events.Subscribed: ConnectionRecorder._subscribed,
     amqp_events.Unsubscribed: ConnectionRecorder._unsubscribed,
     amqp_events.Delivered: ConnectionRecorder._delivered,

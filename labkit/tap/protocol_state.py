@@ -166,6 +166,7 @@ _HANDLERS = {
             spec.Confirm.Select: ChannelState.numbers_publishes,
             spec.Tx.Select: ChannelState.began_transactions,
             _B.Qos: ChannelState.limited,
+            _B.Cancel: ChannelState.cancel_requested,
             _B.Publish: ChannelState.published,
             _B.Ack: ChannelState.acked,
         }

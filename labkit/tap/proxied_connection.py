@@ -7,6 +7,7 @@ import itertools
 import socket
 import struct
 import time
+import uuid
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any, cast
@@ -17,6 +18,7 @@ from labkit.base.log import ignoring
 from labkit.base.words import as_text
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
+from labkit.management.api_objects import TAP_ID
 from labkit.tap.amqp_events import LoggedIn
 from labkit.tap.amqp_frames import MethodRewriter
 from labkit.tap.byte_forwarder import ByteForwarder
@@ -87,12 +89,13 @@ class ProxiedConnection:
         on_event: EventListener | None = None,
         heartbeat: int | None = None,
         vhosts: Mapping[str, str] | None = None,
+        marked: bool = False,
     ) -> None:
         """``connect`` connects a protocol to the broker; without a ``recorder`` all bytes pass unseen.
 
         ``on_bytes`` gets all bytes of both directions as they arrive, ``on_event`` what they mean. ``heartbeat``
         (seconds) is proposed to the client instead of the broker's own. A client that asks for one of the ``vhosts``
-        gets the one that this is mapped to.
+        gets the one that this is mapped to. If it is ``marked``, the client's properties get a TAP_ID.
         """
         self.number = next(_connection_numbers)
         self.pid: int | None = None  # of its program, if that had to be looked up
@@ -105,7 +108,8 @@ class ProxiedConnection:
         # In each of these True is the client, or what comes from it, and False is the broker.
         self.sides = {client: Side(self, client=client) for client in (True, False)}
         self.forwarders: dict[bool, ByteForwarder] = {}
-        self._rewriters = _rewriters(heartbeat, vhosts)
+        self._mark = uuid.uuid4().hex if marked else ""
+        self._rewriters = _rewriters(heartbeat, vhosts, self._mark)
         self._swallowing: bool | None = None  # the side whose next basic.ack is swallowed
         self._muted: bool | None = None  # the side from which nothing is forwarded any more
         self._early: list[bytes] = []  # from the client, while the broker is being connected
@@ -192,10 +196,10 @@ class ProxiedConnection:
         """Write bytes to the other side, and observe them. Normally the write comes first, so that nobody waits."""
         if self._muted is client:
             return
-        if (rewriter := self._rewriters.get(client)) is not None:
-            data = rewriter.feed(data)
-            if rewriter.done:
-                del self._rewriters[client]
+        if rewriters := self._rewriters[client]:
+            for rewriter in rewriters:
+                data = rewriter.feed(data)
+            self._rewriters[client] = [rewriter for rewriter in rewriters if not rewriter.done]
         if client:
             self.observer.heartbeats.client_sent(time.monotonic())
         if self._recorder is None or self.observer.opaque:
@@ -218,9 +222,13 @@ class ProxiedConnection:
     # --- the client's name -------------------------------------------------------------------
 
     def _logged_in(self, event: LoggedIn) -> None:
-        """Record the client under its connection's name, or its program's, which takes a moment to find."""
-        if event.name or self._find_program is None:
-            self.observer.named(event.name, event)
+        """Record the client under its connection's name, or its program's, which takes a moment to find.
+
+        A program that the lab has named can't take the name of another one.
+        """
+        reserved = frozenset() if self._recorder is None else self._recorder.program_names
+        if self._find_program is None or (event.name and event.name not in reserved):
+            self._named(event.name, event, ClientProgram())
             return
         transport = self.sides[True].transport
         finding = self._find_program(transport.get_extra_info("peername")[1] if transport else 0)
@@ -228,13 +236,19 @@ class ProxiedConnection:
 
         async def find_name() -> None:
             program = await finding
+            if event.name and program.name not in reserved:
+                program = ClientProgram(event.name)
             if not self._one_side_closed:
-                self.pid = program.pid
-                name = program.name or event.product or "client"
-                self.observer.named(name, event, program.concurrency, program.pid)
+                self._named(program.name or event.product or "client", event, program)
             self.forwarders[False].set_silent(False)  # also if the broker has closed: these bytes say why
 
         self._loop.create_task(find_name())
+
+    def _named(self, name: str, event: LoggedIn, program: ClientProgram) -> None:
+        self.pid = program.pid
+        self.observer.named(name, event, program.concurrency, program.pid)
+        if self._mark and self._recorder is not None and self.observer.client is not None:
+            self._recorder.remember_mark(self._mark, self.observer.client)
 
     # --- faults ------------------------------------------------------------------------------
 
@@ -280,17 +294,25 @@ class ProxiedConnection:
         return before
 
 
-def _rewriters(heartbeat: int | None, vhosts: Mapping[str, str] | None) -> dict[bool, MethodRewriter]:
-    """Return what changes the broker's proposal of a heartbeat, and the virtual host that the client (True) names."""
-    found = {}
+def _rewriters(
+    heartbeat: int | None, vhosts: Mapping[str, str] | None, mark: str
+) -> dict[bool, list[MethodRewriter]]:
+    """Return what changes the broker's proposal of a heartbeat, and the properties and vhost of the client (True)."""
+
+    def propose(tune: spec.Connection.Tune) -> None:
+        tune.heartbeat = heartbeat
+
+    def add_mark(login: spec.Connection.StartOk) -> None:
+        login.client_properties = {**(login.client_properties or {}), TAP_ID: mark}
+
+    def choose(opened: spec.Connection.Open) -> None:
+        opened.virtual_host = (vhosts or {}).get(as_text(opened.virtual_host), opened.virtual_host)
+
+    rewriters: dict[bool, list[MethodRewriter]] = {True: [], False: []}
     if heartbeat is not None:
-        found[False] = MethodRewriter(
-            spec.Connection.Tune, lambda tune: setattr(tune, "heartbeat", heartbeat), client=False
-        )
+        rewriters[False].append(MethodRewriter(spec.Connection.Tune, propose, client=False))
+    if mark:
+        rewriters[True].append(MethodRewriter(spec.Connection.StartOk, add_mark, client=True))
     if vhosts:
-
-        def choose(opened: spec.Connection.Open) -> None:
-            opened.virtual_host = vhosts.get(as_text(opened.virtual_host), opened.virtual_host)
-
-        found[True] = MethodRewriter(spec.Connection.Open, choose, client=True)
-    return found
+        rewriters[True].append(MethodRewriter(spec.Connection.Open, choose, client=True))
+    return rewriters

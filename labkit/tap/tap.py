@@ -98,6 +98,7 @@ class Tap(TcpProxy):
     """
 
     _decodes = True
+    _marks_connections = False  # True: it adds TAP_ID to each client's properties
 
     def __init__(
         self,
@@ -140,6 +141,7 @@ class Tap(TcpProxy):
             on_event=on_event,
             recorder=self._recorder,
             find_program=self._find_program,
+            marked=self._marks_connections,
         )
         self.parameters = TapParameters(
             host=LOOPBACK,
@@ -193,7 +195,10 @@ class Tap(TcpProxy):
         return sorted(found, key=lambda one: one.name)
 
     def worker(self, consumer_tags: Iterable[str]) -> str | None:
-        """Return the recorded name of the client that has one of these consumer tags, or None if there is none."""
+        """Return the recorded name of the client that has one of these consumer tags, or None if there is none.
+
+        A tag that a client chose is only a label. If several clients use it, this returns the first of their names.
+        """
         wanted = set(consumer_tags)
         connections = self.connections if wanted else []
         for connection in connections:

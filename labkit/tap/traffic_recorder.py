@@ -31,6 +31,7 @@ from labkit.tap.task_queues import TaskQueues
 from labkit.tasks.handlers import parse
 
 MAX_RECENT_CONSUMERS = 100
+MAX_ENDED_MARKS = 100  # connections that are remembered after they have ended
 UNIQUE_CONSUMER_TAG = re.compile(r"ctag\d+\..+|amq\.ctag-.+")  # random, so no other client will reuse it
 
 QUEUE_DELETED = "its queue {} was deleted"
@@ -89,6 +90,7 @@ class TrafficRecorder:
         bindings than the tap: it is to call ``update_topology``.
         """
         self.parallel = parallel
+        self.trusts_shared_limits = False  # see ``LimitTracker``
         self.auto_ack_mode = FOREIGN_AUTO_ACK  # for clients that subscribe with automatic acknowledgement
         self.before_close: Callable[[Session, int | None], object] | None = None  # see ``Tap.work_reported``
         self.watcher: WorkWatcher | None = None  # for the current ledger
@@ -108,6 +110,20 @@ class TrafficRecorder:
         self.republished: dict[str, Original] = {}
         self._connections: list[Client] = []
         self._recent_consumers: deque[tuple[str, Client]] = deque(maxlen=MAX_RECENT_CONSUMERS)
+        self._marked: dict[str, Client] = {}  # by TAP_ID, oldest first
+
+    def remember_mark(self, mark: str, client: Client) -> None:
+        """Remember which connection has this TAP_ID, even after it has ended: the broker's statistics outlast it."""
+        self._marked[mark] = client
+        if len(self._marked) > len(self._connections) + 2 * MAX_ENDED_MARKS:
+            ended = [key for key, known in self._marked.items() if known not in self._connections]
+            for key in ended[:-MAX_ENDED_MARKS]:
+                del self._marked[key]
+
+    def marked_name(self, mark: str) -> str | None:
+        """Return the name of the connection with this TAP_ID; None if there is none."""
+        client = self._marked.get(mark)
+        return None if client is None else client.name
 
     def remember_consumer(self, tag: str, client: Client) -> None:
         """Remember whose consumer tag this is, because the broker's statistics outlast a connection."""
@@ -123,6 +139,7 @@ class TrafficRecorder:
         self.ledger, self.locked = ledger, ledger.locked()
         self.record, self.ids = self.locked.record, ledger.message_ids
         self.ids.tapped = True
+        self.program_names: frozenset[str] = frozenset()  # those that the lab has given to its programs
 
     @property
     def topology(self) -> Topology:

@@ -238,7 +238,7 @@ def returned(truth, tasks, who):
     assert not within_limit(truth, "inherited")
 
 
-@claim("TASKS WORD processed (twice|more than once): WHO had already finished WORD, but [a-z ]+")
+@claim("TASKS WORD done (twice|more than once): WHO had already finished WORD, but [a-z ]+")
 def duplicates(truth, tasks, how_often, who):
     repeated = {task for task, count in truth.finished.items() if count > 1}
     wasted = [pair for pair in truth.log["finished"] if pair[0] in repeated]
@@ -420,3 +420,21 @@ def slowest_worker(truth, who, rival):
 @claim(r"With `prefetch_count=(\d+)`, each worker could hold (\d+) unacknowledged messages?")
 def common_limit(truth, count, held):
     assert {worker.limit for worker in truth.workers.values()} == {int(count)} == {int(held)}
+
+
+@claim(
+    r"WHO stayed at WORD prefetch limit of (\d+) unacknowledged messages?, so RabbitMQ delivered the next"
+    r" (?:(\d+) tasks|task) to WHO"
+)
+def full_window(truth, who, limit, count, others):
+    full = workers_that(truth, lambda worker: worker.connected and worker.is_full)
+    same(who, full)
+    assert {truth.workers[name].limit for name in full} == {int(limit)}
+    receivers = re.findall(NAME, others)
+    assert set(receivers).isdisjoint(full)
+    # Without redeliveries, the tasks are delivered in order.
+    last = max(task for name in full for task in truth.workers[name].first_received or [0])
+    later = [task for worker in truth.workers.values() for task in worker.first_received if task > last]
+    received = sum(worker.received for worker in truth.workers.values())
+    if received == sum(len(worker.first_received) for worker in truth.workers.values()):
+        assert int(count or 1) == len(later)

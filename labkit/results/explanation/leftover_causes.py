@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
-from labkit.ledger.routing import Subscription
 from labkit.ledger.worker_record import Delivery
 from labkit.results.explanation.departures import deliveries_of, departures_of
 from labkit.results.explanation.disturbances import notable_departures
@@ -27,6 +26,7 @@ from labkit.results.explanation.trails import Trail, receivers, trails_behind, t
 from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
 from labkit.results.run_history import history_of
+from labkit.results.worker_windows import is_full
 
 
 def _with_outcome(facts: RunFacts, outcome: Outcome) -> list[Trail]:
@@ -91,23 +91,12 @@ def backlog(facts: RunFacts) -> Iterator[Finding]:
 
 def _are_all_full(facts: RunFacts, workers: list[str], queues: set[str | None]) -> bool:
     """Return True if none of the workers had room for another task from these queues."""
-    subscriptions = facts.ledger.routing.subscriptions
     all_workers = facts.ledger.workers
     held: defaultdict[str, Counter[str | None]] = defaultdict(Counter)  # by worker and queue
     for trail in _with_outcome(facts, Outcome.IN_FLIGHT):
         if not (last := trail.deliveries[-1]).acked_early:
             held[all_workers[last.worker]][trail.queue] += 1
-    return all(
-        worker in subscriptions and _is_full(subscriptions[worker], held[worker], queues)
-        for worker in workers
-    )
-
-
-def _is_full(subscription: Subscription, held: Counter[str | None], queues: set[str | None]) -> bool:
-    if not subscription.prefetches:
-        return 0 < subscription.prefetch <= held.total()
-    relevant = [queue for queue in subscription.queues if queue in queues or None in queues]
-    return all(0 < subscription.prefetch_of(queue) <= held[queue] for queue in relevant)
+    return all(is_full(facts, worker, held[worker], queues) for worker in workers)
 
 
 def caveats(facts: RunFacts) -> list[Finding]:

@@ -6,6 +6,7 @@ from labkit.results.account import ending_of
 from labkit.results.explanation import (
     dispatch_causes,
     leftover_causes,
+    limit_causes,
     redelivery_causes,
     removal_causes,
     scaler_causes,
@@ -30,6 +31,7 @@ _TROUBLES = (
     redelivery_causes.duplicates,
     redelivery_causes.starvation,
     leftover_causes.missing_acks,
+    limit_causes.full_windows,
     leftover_causes.other_queues,
     leftover_causes.backlog,
 )
@@ -45,7 +47,7 @@ def explain(facts: RunFacts) -> list[str]:
 def findings(facts: RunFacts) -> list[Finding | str]:
     """Return what an explanation says after its opening, in order."""
     causes = facts.once(_causes)
-    if not any(dispatch_causes.LOWER_SPEED in _worded(cause) for cause in causes):
+    if not dispatch_causes.names_slow_worker(causes):
         causes = [*causes, *surprises.slow_worker(facts)]
     return [
         *surprises.mistakes(facts),

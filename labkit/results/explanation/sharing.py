@@ -14,8 +14,7 @@ from labkit.results.explanation.departures import deliveries_of
 from labkit.results.explanation.trails import trails_of
 from labkit.results.facts import RunFacts
 from labkit.results.run_history import history_of
-
-_ANSWERS = (Kind.ACKNOWLEDGED, Kind.REQUEUED, Kind.REJECTED, Kind.DEAD_LETTERED, Kind.DELAYED)
+from labkit.results.worker_windows import DELIVERIES, RELEASES, holdings_of, run_window
 
 
 class Sharing:
@@ -26,6 +25,7 @@ class Sharing:
         subscribed: When each worker first subscribed, in the ledger's time.
         order: The first worker to receive each task, in the order of the tasks.
         received: How many tasks each worker was the first to receive.
+        windows: What each worker could hold.
         backlog: The tasks that were published before any worker had subscribed, and delivered later.
     """
 
@@ -43,6 +43,7 @@ class Sharing:
             if worker in self.subscribed and times.connected:
                 self.subscribed[worker] = times.connected[0][0]
         self.workers = sorted(self.subscribed, key=self.subscribed.__getitem__)
+        self.windows = {worker: run_window(facts, worker) for worker in self.workers}
         names = facts.ledger.workers
         self.order = [names[trail.deliveries[0].worker] for trail in self._delivered]
         self.received = Counter(self.order)
@@ -58,15 +59,18 @@ class Sharing:
         kinds = {(subscription.queues, subscription.priority or 0) for subscription in subscriptions}
         return len(kinds) == 1 and all(len(own.queues) == 1 and not own.polls for own in subscriptions)
 
-    def prefetch(self, worker: str) -> int:
-        """Return the prefetch limit that applied to a worker, or 0 if there was none or it isn't known."""
-        if worker not in self._subscriptions or self._facts.records[worker].auto_ack:
-            return 0
-        return self._subscriptions[worker].prefetch
+    @cached_property
+    def common_prefetch(self) -> int:
+        """The one prefetch count that gives what each worker could hold, or 0 if there is none."""
+        counts = {window.steady.prefetch for window in self.windows.values()}
+        return counts.pop() if len(counts) == 1 else 0
 
-    def had_room(self, worker: str) -> bool:
-        """Return True if the worker's prefetch limit was enough for all the tasks that it received first."""
-        return not 0 < self.prefetch(worker) < self.received[worker]
+    def had_room(self, worker: str, count: int) -> bool:
+        """Return True if a worker is known to have had room for so many tasks at once."""
+        capacity = self.windows[worker].steady.capacity
+        if capacity is None:
+            return self._facts.once(holdings_of)[worker].peak >= count
+        return capacity >= count
 
     @cached_property
     def took_turns(self) -> bool:
@@ -76,7 +80,7 @@ class Sharing:
             return False
         first_round = self.order[:count]
         rotates = len(set(first_round)) == len(first_round) and self.order[count:] == self.order[:-count]
-        return rotates and all(map(self.had_room, self.workers))
+        return rotates and all(self.had_room(worker, self.received[worker]) for worker in self.workers)
 
     @cached_property
     def first_took_backlog(self) -> bool:
@@ -86,7 +90,7 @@ class Sharing:
         first = self.workers[0]
         number = self._facts.ledger.workers.index(first)
         took_all = all(trail.deliveries[0].worker == number for trail in self.backlog)
-        return took_all and not 0 < self.prefetch(first) < len(self.backlog)
+        return took_all and self.had_room(first, len(self.backlog))
 
     @cached_property
     def too_late(self) -> list[str]:
@@ -105,23 +109,19 @@ class Sharing:
 
     @cached_property
     def shared_limit(self) -> int:
-        """The prefetch limit of all workers, if tasks had to wait in the queue because of it. Otherwise 0."""
-        limits = set(map(self.prefetch, self.workers))
-        if (
-            not self.has_one_queue
-            or len(limits) != 1
-            or not all(self.received[name] for name in self.workers)
-        ):
+        """What each of the workers could hold, if tasks had to wait in the queue because of it. Otherwise 0."""
+        limits = {window.steady.limit for window in self.windows.values()}
+        if not self.has_one_queue or len(limits) != 1 or len(self.received) < len(self.workers):
             return 0
         (limit,) = limits
         published = {trail.task_id: trail.published for trail in self._delivered}
         held: Counter[str | None] = Counter()
         last_full: dict[str | None, float] = {}
-        for event in self._facts.ledger.events({Kind.CONNECTED, Kind.DELIVERED, Kind.REDELIVERED, *_ANSWERS}):
+        for event in self._facts.ledger.events({Kind.CONNECTED, *DELIVERIES, *RELEASES}):
             worker = event.worker
             if event.kind is Kind.CONNECTED:
                 held[worker] = 0
-            elif event.kind in _ANSWERS:
+            elif event.kind in RELEASES:
                 if held[worker] == limit:
                     last_full[worker] = event.time
                 held[worker] -= 1

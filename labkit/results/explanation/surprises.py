@@ -11,6 +11,7 @@ from labkit.faults import speed_factor
 from labkit.ledger import Event, Kind
 from labkit.ledger.notices import NoticeKind
 from labkit.results.explanation.departures import departures_of
+from labkit.results.explanation.limit_causes import unused_limits
 from labkit.results.explanation.surprise_findings import (
     MAX_FACTOR,
     ClientClosed,
@@ -49,8 +50,11 @@ def mistakes(facts: RunFacts) -> Iterator[Finding]:
 def oddities(facts: RunFacts) -> Iterator[Finding]:
     """Yield each setting that had no effect, and other things that are easy to overlook."""
     yield from _ignored_prefetch(facts)
-    yield from _notices(facts, NoticeKind.LATE_PREFETCH)
-    yield from _notices(facts, NoticeKind.PREFETCH_ELSEWHERE)
+    yield from unused_limits(facts)
+    # A probe sees less than a tap, so its notices only serve where no tap has recorded the limits.
+    if not any(setup.limits for setup in facts.conditions.team):
+        yield from _notices(facts, NoticeKind.LATE_PREFETCH)
+        yield from _notices(facts, NoticeKind.PREFETCH_ELSEWHERE)
     yield from _notices(facts, NoticeKind.SAME_BODY)
     yield from _stranded(facts)
     yield from _notices(facts, NoticeKind.POLLS)

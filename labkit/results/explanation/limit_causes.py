@@ -1,0 +1,88 @@
+"""Find out what the workers' prefetch limits let them hold, whom they held back, and which ones had no effect."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from math import inf
+
+from labkit.ledger.windows import ignored_by_quorum_queues
+from labkit.results.explanation.limit_findings import Capacity, FullWindow, MixedLimits, UnusedLimit
+from labkit.results.explanation.sharing import Sharing
+from labkit.results.facts import RunFacts
+from labkit.results.finding import Finding
+from labkit.results.worker_windows import (
+    DELIVERIES,
+    RunWindow,
+    final_window,
+    has_recorded_limits,
+    holdings_of,
+    limits_of,
+)
+
+MAX_CAPACITIES = 2  # different windows that get a sentence each
+MAX_UNUSED = 3  # different calls that get a sentence each
+
+
+def unusual_capacities(facts: RunFacts) -> list[Capacity]:
+    """Return what the workers could hold, for those whose window isn't simply a prefetch count."""
+    sharing = facts.once(Sharing)
+    by_window: defaultdict[RunWindow, list[str]] = defaultdict(list)
+    for worker, window in sharing.windows.items():
+        if has_recorded_limits(facts, worker) and window.widest.limit and not window.steady.prefetch:
+            by_window[window].append(worker)
+    findings = []
+    for window, workers in by_window.items():
+        is_everyone = 1 < len(workers) == len(sharing.workers)
+        findings.append(Capacity(tuple(workers), window.widest, window.is_steady, is_everyone))
+    return findings[:MAX_CAPACITIES]
+
+
+def compared_limits(facts: RunFacts) -> Iterator[Finding]:
+    """Yield that only some workers on a queue had a limit, or that they all had the same prefetch count."""
+    sharing = facts.once(Sharing)
+    windows = {worker: window.steady for worker, window in sharing.windows.items()}
+    if not sharing.has_one_queue or any(window.capacity is None for window in windows.values()):
+        return
+    limited = tuple(worker for worker, window in windows.items() if window.limit)
+    unlimited = tuple(worker for worker, window in windows.items() if window.capacity == inf)
+    if limited and unlimited:
+        yield MixedLimits(limited, unlimited)
+    elif sharing.common_prefetch:
+        yield Capacity(limited, windows[limited[0]], is_everyone=True)
+
+
+def full_windows(facts: RunFacts) -> Iterator[FullWindow]:
+    """Yield a finding if some workers stayed at their limit until the end, while the others went on receiving tasks."""
+    if not facts.counts.in_flight:
+        return
+    sharing = facts.once(Sharing)
+    holdings = facts.once(holdings_of)
+    full = []
+    for worker in sharing.workers:
+        is_connected = facts.records[worker].state == "connected"
+        if is_connected and 0 < final_window(facts, worker).limit == holdings[worker].count:
+            full.append(worker)
+    limits = {holdings[worker].count for worker in full}
+    if len(limits) != 1 or not sharing.has_one_queue:
+        return
+    since = max(max(holdings[worker].last_change, limits_of(facts, worker)[-1].time) for worker in full)
+    later = [
+        event for event in facts.ledger.events(DELIVERIES) if event.time > since and event.worker not in full
+    ]
+    others = tuple(dict.fromkeys(event.worker or "" for event in later))
+    if others:
+        yield FullWindow(tuple(full), min(limits), len({event.task_id for event in later}), others)
+
+
+def unused_limits(facts: RunFacts) -> list[UnusedLimit]:
+    """Return the calls to ``basic_qos`` that missed some or all of a worker's consumers."""
+    by_call: defaultdict[tuple[int, bool, str], list[str]] = defaultdict(list)
+    for worker in facts.workers:
+        history = [limits for limits in limits_of(facts, worker) if limits.consumers]
+        for limits in history[-1:]:
+            for call in limits.unused:
+                by_call[call.prefetch, call.channel_wide, call.mistake].append(worker)
+            for count in ignored_by_quorum_queues(limits, facts.ledger.routing.queues):
+                by_call[count, True, "quorum"].append(worker)
+    return [UnusedLimit(tuple(workers), *call) for call, workers in by_call.items()][:MAX_UNUSED]
