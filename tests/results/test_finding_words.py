@@ -84,14 +84,14 @@ WORDS = {
         "Ada closed a channel or called `basic_recover` while holding task 1, which RabbitMQ then requeued"
     ),
     redelivery.Duplicated(ONE, 3, "acknowledged"): "Task 1 was acknowledged more than once",
-    redelivery.Duplicated(ONE, 2, "processed", Repetition.KEPT_WORKING, ADA): (
-        "Task 1 was processed twice: Ada kept working on messages that RabbitMQ had already taken back"
+    redelivery.Duplicated(ONE, 2, "done", Repetition.KEPT_WORKING, ADA): (
+        "Task 1 was done twice: Ada kept working on messages that RabbitMQ had already taken back"
     ),
-    redelivery.Duplicated(ONE, 2, "processed", Repetition.FINISHED_FIRST, ADA): (
-        "Task 1 was processed twice: Ada had already finished it, but RabbitMQ had no way of knowing that"
+    redelivery.Duplicated(ONE, 2, "done", Repetition.FINISHED_FIRST, ADA): (
+        "Task 1 was done twice: Ada had already finished it, but RabbitMQ had no way of knowing that"
     ),
-    redelivery.Duplicated(TWO, 2, "processed", Repetition.PUBLISHED_AGAIN): (
-        "Tasks 1 and 2 were processed twice, because they had been published more than once"
+    redelivery.Duplicated(TWO, 2, "done", Repetition.PUBLISHED_AGAIN): (
+        "Tasks 1 and 2 were done twice, because they had been published more than once"
     ),
     redelivery.MaybeRepeated(ADA, ONE): "Any work that Ada did on task 1 may have been repeated",
     redelivery.Retried(Retry.REQUEUED, ADA, ONE, 2, BEN): (
@@ -132,6 +132,9 @@ WORDS = {
         "Ben rejected task 1 with `requeue=False`, so RabbitMQ passed it to the queue's dead-letter exchange"
     ),
     removal.Removed(Removal.GIVEN_UP, ONE, BEN): "Task 1 was dead-lettered because Ben gave up on it",
+    removal.Removed(Removal.MOVED, ONE, BEN): (
+        "Ben republished task 1 to another queue, which the lab counts as dead-lettering"
+    ),
     removal.Removed(Removal.NON_DURABLE_QUEUE, ONE): (
         "The queue wasn't durable, so the restart deleted it, along with task 1"
     ),
@@ -220,7 +223,7 @@ WORDS = {
     ),
     surprise.TookNoTime(ADA, ONE, False): "Ada's callback took almost no time for task 1",
     surprise.TookNoTime(ADA, ONE, True): (
-        "Ada's callback took almost no time for task 1, which was processed on another delivery"
+        "Ada's callback took almost no time for task 1, which was handled on another delivery"
     ),
     surprise.ClientClosed(
         "shop", "channel", "404 NOT_FOUND"

@@ -144,25 +144,25 @@ TWO_COPIES = "published 2; Ben delivered 2; Ben completes 2; Ben delivered 2; Be
 @pytest.mark.parametrize(
     ("mode", "steps", "expected"),
     [
-        ("manual", LOST_ACK, Duplicated(tasks("1"), 2, "processed", Repetition.FINISHED_FIRST, ADA)),
+        ("manual", LOST_ACK, Duplicated(tasks("1"), 2, "done", Repetition.FINISHED_FIRST, ADA)),
         (
             "probed",
             f"Ada delivered 1; Ada processes 1; Ada disconnected; {AGAIN}",
-            Duplicated(tasks("1"), 2, "processed", Repetition.FINISHED_FIRST, ADA),
+            Duplicated(tasks("1"), 2, "handled", Repetition.FINISHED_FIRST, ADA),
         ),
         (
             "probed",
             f"Ada delivered 1; Ada started 1; Ada disconnected; Ada finished 1; {AGAIN}",
-            Duplicated(tasks("1"), 2, "processed", Repetition.KEPT_WORKING, ADA),
+            Duplicated(tasks("1"), 2, "handled", Repetition.KEPT_WORKING, ADA),
         ),
-        ("manual", TWO_COPIES, Duplicated(tasks("2"), 2, "processed", Repetition.PUBLISHED_AGAIN)),
+        ("manual", TWO_COPIES, Duplicated(tasks("2"), 2, "done", Repetition.PUBLISHED_AGAIN)),
         ("foreign", TWO_COPIES, Duplicated(tasks("2"), 2, "acknowledged", Repetition.PUBLISHED_AGAIN)),
         # Neither cause explains both tasks.
-        ("manual", LOST_ACK + TWO_COPIES, Duplicated(tasks("1 2"), 2, "processed")),
+        ("manual", LOST_ACK + TWO_COPIES, Duplicated(tasks("1 2"), 2, "done")),
         (
             "manual",
             f"{TWO_COPIES} Ben redelivered 2; Ben completes 2",
-            Duplicated(tasks("2"), 3, "processed"),
+            Duplicated(tasks("2"), 3, "done"),
         ),
     ],
 )

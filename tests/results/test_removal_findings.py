@@ -49,6 +49,26 @@ def test_the_cause_of_a_removal_and_who_had_the_task_last(steps, expected):
     assert found(story(TEAM + steps), *KINDS) == [expected]
 
 
+@pytest.mark.parametrize(
+    ("mode", "steps", "cause"),
+    [
+        ("probed", "Ada handed_over 1; Ada crashed", Removal.AUTO_ACK),
+        (
+            "probed",
+            "Ada delivered 2; Ada handed_over 2; Ada processes 2; Ada acknowledged 1; Ada crashed",
+            Removal.EARLY_ACK,
+        ),
+        ("probed", "Ada dead_lettered 1: published to results", Removal.MOVED),
+        ("foreign", "Ada dead_lettered 1: published to results", Removal.MOVED),
+        ("manual", "Ada dead_lettered 1: published to failed", Removal.GIVEN_UP),
+        ("probed", "Ada fails 1; Ada dead_lettered 1", Removal.REJECTED_TO_EXCHANGE),
+    ],
+)
+def test_a_program_is_described_by_what_it_did_with_that_delivery(mode, steps, cause):
+    run = story(f"Ada connected: {mode}; published 1 2; Ada delivered 1; {steps}")
+    assert found(run, *KINDS) == [Removed(cause, tasks("1"), ADA)]
+
+
 def test_the_known_cause_that_removed_the_most_comes_first():
     run = story(f"{TEAM} published 4 5 6; vanished 4 5 6; nacked 1; Ada delivered 2 3; Ada rejected 2 3")
     assert [finding.cause for finding in found(run, Removed)] == [

@@ -76,6 +76,21 @@ def rejections_of(facts: RunFacts) -> set[Delivery]:
     }
 
 
+def automatic_deliveries(facts: RunFacts) -> set[Delivery]:
+    """Return the deliveries with automatic acknowledgement, even to a worker that also has other consumers."""
+    ledger = facts.ledger
+    marked = {(event.task_id, event.worker) for event in ledger.events({Kind.HANDED_OVER})}
+    workers = ledger.workers
+    automatic = set()
+    for delivery in facts.once(deliveries_of):
+        is_marked = (
+            delivery.acked_early and (ledger.task_id(delivery.task), workers[delivery.worker]) in marked
+        )
+        if is_marked or delivery.mode.auto_ack:
+            automatic.add(delivery)
+    return automatic
+
+
 def departures_of(facts: RunFacts) -> list[Departure]:
     """Return the departures of the run's workers, in order."""
     ledger = facts.ledger

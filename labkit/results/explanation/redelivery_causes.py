@@ -11,6 +11,7 @@ from labkit.ledger.events import QUEUE_GONE, RELEASED
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.worker_record import Delivery
+from labkit.results.account import ending_of
 from labkit.results.explanation.departures import Departure, deliveries_of, departures_of, rejections_of
 from labkit.results.explanation.disturbances import notable_departures
 from labkit.results.explanation.redelivery_findings import (
@@ -114,7 +115,7 @@ def duplicates(facts: RunFacts) -> Iterator[Finding]:
     yield Duplicated(
         words_for(facts, trails),
         max_times=max(trail.times_done for trail in trails),
-        verb=facts.done_word.replace("done", "processed"),
+        verb=ending_of(facts).work_word,
         cause=cause,
         workers=tuple(receivers(facts, deliveries)),
     )

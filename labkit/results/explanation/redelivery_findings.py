@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
+from labkit.results.ending import repeat_words
 from labkit.results.explanation.wording import TaskWords, names, pronouns, times
 from labkit.results.finding import Finding
 
@@ -69,9 +70,8 @@ class Duplicated(Finding):
     workers: tuple[str, ...] = ()
 
     def text(self) -> str:
-        how_often = "twice" if self.max_times == 2 else "more than once"
         cause = self.cause.value.format(who=names(self.workers), tasks=self.tasks)
-        return f"{self.tasks.subject} {self.tasks.was} {self.verb} {how_often}{cause}"
+        return f"{self.tasks.subject} {self.tasks.was} {repeat_words(self.verb, self.max_times)}{cause}"
 
 
 @dataclass(frozen=True)

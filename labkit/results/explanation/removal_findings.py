@@ -29,6 +29,7 @@ _SENTENCES = {
         " exchange"
     ),
     Removal.GIVEN_UP: "{tasks.subject} {tasks.was} dead-lettered because {who} gave up on {tasks.it}",
+    Removal.MOVED: "{who} republished {tasks} to another queue, which the lab counts as dead-lettering",
     Removal.NON_DURABLE_QUEUE: "The queue wasn't durable, so the restart deleted it, along with {tasks}",
     Removal.TRANSIENT_MESSAGE: (
         "The queue was durable, but {tasks} had been published without the `delivery_mode=2` property, and a"

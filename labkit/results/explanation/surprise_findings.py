@@ -109,7 +109,7 @@ class TookNoTime(Finding):
     def text(self) -> str:
         sentence = f"{_callback(self.workers)} took almost no time for {self.tasks}"
         if self.processed_elsewhere:
-            sentence += f", which {self.tasks.was} processed on another delivery"
+            sentence += f", which {self.tasks.was} handled on another delivery"
         return sentence
 
 

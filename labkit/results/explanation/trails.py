@@ -10,10 +10,11 @@ from math import inf
 
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.events import QUEUE_GONE
+from labkit.ledger.evidence import Evidence
 from labkit.ledger.routing import DEFAULT_DELIVERY_LIMIT, QueueSettings
 from labkit.ledger.task_states import DISCONNECTS, WAITING
 from labkit.ledger.worker_record import Delivery
-from labkit.results.explanation.departures import deliveries_of, departures_of
+from labkit.results.explanation.departures import automatic_deliveries, deliveries_of, departures_of
 from labkit.results.explanation.wording import TaskWords
 from labkit.results.facts import RunFacts
 
@@ -30,6 +31,7 @@ class Removal(Enum):
     REJECTED = auto()
     REJECTED_TO_EXCHANGE = auto()
     GIVEN_UP = auto()
+    MOVED = auto()
     DELIVERY_LIMIT = auto()
     NON_DURABLE_QUEUE = auto()
     TRANSIENT_MESSAGE = auto()
@@ -137,16 +139,16 @@ def removals_of(facts: RunFacts) -> dict[Removal, list[Trail]]:
     removals: defaultdict[Removal, list[Trail]] = defaultdict(list)
     for trail in facts.once(trails_of):
         if trail.outcome in _GONE:
-            removals[_removal_by_worker(trail) or _removal_by_broker(facts, trail)].append(trail)
+            removals[_removal_by_worker(facts, trail) or _removal_by_broker(facts, trail)].append(trail)
     return dict(removals)
 
 
-def _removal_by_worker(trail: Trail) -> Removal | None:
+def _removal_by_worker(facts: RunFacts, trail: Trail) -> Removal | None:
     if not trail.deliveries:
         return None
     last = trail.deliveries[-1]
     if last.acked_early:
-        return Removal.AUTO_ACK if last.mode.auto_ack else Removal.EARLY_ACK
+        return Removal.AUTO_ACK if last in facts.once(automatic_deliveries) else Removal.EARLY_ACK
     if last.result == Kind.FAILED and last.end == Kind.ACKNOWLEDGED:
         return Removal.ACK_AFTER_FAILURE
     if last.end == Kind.REJECTED:
@@ -155,6 +157,9 @@ def _removal_by_worker(trail: Trail) -> Removal | None:
         return None
     if trail.outcome is Outcome.LOST and trail.settings and trail.settings.dead_end:
         return Removal.REJECTED
+    # Nothing shows why a program passed a message on.
+    if trail.exit_note and (last.mode.probed or last.mode.evidence is not Evidence.WORK):
+        return Removal.MOVED
     # Only a tap tells a rejection from a copy that the worker published to a dead-letter queue.
     is_copy = trail.exit_note or (last.result and not last.mode.probed)
     return Removal.GIVEN_UP if is_copy else Removal.REJECTED_TO_EXCHANGE
