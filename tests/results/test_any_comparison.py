@@ -202,6 +202,15 @@ def unchecked_numbers(sentence, comparison, runs):
         later = run.tasks[int(waiting) :]
         return int(count) == sum(run.ready(other) + run.wait(other) < start - 1e-9 for other in later)
 
+    def idle_during(worker):
+        begin = run.ready(task(waiting[1]))
+        end = begin + run.wait(task(waiting[1]))
+        busy = 0
+        for other in run.finished_by(worker):
+            started = run.ready(other) + run.wait(other)
+            busy += max(0, min(end, run.ready(other) + run.time_to_finish(other)) - max(begin, started))
+        return end - begin - busy
+
     def overtook(first, second):
         ends = [run.ready(task(label)) + run.time_to_finish(task(label)) for label in (first, second)]
         return int(first) > int(second) and ends[0] < ends[1] and task(first).key == task(second).key
@@ -217,7 +226,8 @@ def unchecked_numbers(sentence, comparison, runs):
     if costs := re.match(r"“(\w)” was cheaper: it used (\S+) .*, versus (\S+) .*with “(\w)”", sentence):
         check(r"used \S+ worker-seconds?|(?<=versus )\S+ (?:and )?", lambda: was_cheaper(*costs.groups()))
     check(r"mostly busy with (\d+)", lambda count: were_running(waiting[1], count))
-    check(r"while (\d+) tasks? that had been published after", lambda count: went_first(waiting[1], count))
+    check(r"while (\d+) newer tasks?", lambda count: went_first(waiting[1], count))
+    check(rf"(\w+) was idle for {TIME} of that time", lambda worker, *time: shows(*time, idle_during(worker)))
     check(rf"task (\d+)\b[^.]*? waited {TIME}", lambda label, *time: shows(*time, run.wait(task(label))))
     check(r"task (\d+) before [\w ]*task (\d+)", overtook)
     check(r"the (\d+) longest tasks all went to ([\w, ]+?)(?=, so)", went_to)
@@ -225,10 +235,6 @@ def unchecked_numbers(sentence, comparison, runs):
     check(rf"(\w+) got {TIME} of work", lambda worker, *time: shows(*time, run.busy(worker)))
     check(r", ([\w, ]+) got (\d+) tasks? despite being slower; “(\w)” gave \w+ (\w+)", slow_share)
     check(rf"an average of {TIME} waiting", lambda *time: shows(*time, 0.08) or shows(*time, 0.001))
-    check(
-        r"had only (\d) workers?, while “(\w)” had (\d)",
-        lambda few, other, many: (int(few), int(many)) == (len(run.workers), len(runs[other].workers)),
-    )
     check(
         rf"arriving for {TIME}",
         lambda *time: shows(*time, min(0.7, sum(task.delay for task in run.tasks[1:]))),

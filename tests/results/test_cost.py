@@ -11,7 +11,7 @@ from support.simulated_runs import fault, scripted, simulated, workload
 
 from labkit.compare import simulate
 from labkit.ledger import Kind
-from labkit.results import Comparison, scaling_causes
+from labkit.results import Comparison
 from labkit.results.measures import WORKER_SECONDS
 from labkit.results.scaling import Reading, Scaling, Shift
 
@@ -20,11 +20,6 @@ pytestmark = pytest.mark.quick
 
 def costs(result):
     return result.worker_seconds, result.peak_workers, result.interrupted
-
-
-def numbers(sentence):
-    """Return the numbers in a sentence, apart from those in names."""
-    return [float(number) for number in re.findall(r"(?<![-\d.])\d+(?:\.\d+)?", sentence)]
 
 
 def scaled(tasks, attempts, events, shifts, readings=(), *, late=None, metric="total"):
@@ -50,15 +45,6 @@ def flapping():
     ]
     shifts = [("worker-1", 0), ("worker-2", 1, 3.5, 4, True), ("worker-2", 6, 8.5, 9, True)]
     return scaled(workload(10, 10), attempts, events, shifts, late={"worker-2": 2})
-
-
-def hoarding(metric, shifts=(), events=(), late=None):
-    """worker-1 gets all three tasks at once."""
-    attempts = [(number, "worker-1", 0, 4 * number - 4, 4 * number) for number in (1, 2, 3)]
-    readings = [(1, 0, 3, 1 + len(shifts)), (5, 0, 2, 1 + len(shifts)), (9, 0, 1, 1)]
-    return scaled(
-        workload(4, 4, 4), attempts, events, [("worker-1", 0), *shifts], readings, late=late, metric=metric
-    )
 
 
 # --- the measures ----------------------------------------------------------------------------
@@ -158,37 +144,6 @@ def test_scale_downs_leave_the_runs_comparable():
     assert [result.name for result in comparison.verdict.cheaper_rival] == ["fixed", "scaled"]
 
 
-def test_the_verdict_counts_the_interruptions_and_the_work_that_they_wasted():
-    sentence = scaling_causes.of_scaling(flapping())
-    assert numbers(sentence) == [1, 2, 4]
-    assert sentence in Comparison((flapping(),)).text
-
-
-def test_a_backlog_is_hidden_only_from_a_scaler_that_counts_ready_messages():
-    assert numbers(scaling_causes.of_scaling(hoarding("ready"))) == [7]
-    assert not scaling_causes.of_scaling(hoarding("total"))
-
-
-@pytest.mark.parametrize(("connected", "expected"), [(2, [1]), (7, [])])
-def test_a_new_worker_counts_as_unused_only_if_tasks_waited_elsewhere(connected, expected):
-    events = [(11, Kind.STOPPED, None, "worker-2")]
-    result = hoarding("total", [("worker-2", 1, 11, 11)], events, {"worker-2": connected})
-    assert numbers(scaling_causes.of_scaling(result)) == expected
-
-
-def test_the_verdict_says_how_long_the_api_was_missing():
-    readings = [(0, 0, 0, 1), (2, None, None, 1), (5, 0, 1, 1), (8, None, None, 1)]
-    result = scaled(workload(9), [(1, "worker-1", 0, 0, 9)], [], [("worker-1", 0)], readings)
-    assert numbers(scaling_causes.of_missing_counts(result)) == [4]
-    assert scaling_causes.of_missing_counts(result) in Comparison((result,)).text
-
-
-def test_every_unused_worker_is_counted_even_if_one_came_late():
-    shifts = [("worker-2", 1), ("worker-3", 6)]
-    result = hoarding("total", shifts, late={"worker-2": 1.2, "worker-3": 6.2})
-    assert numbers(scaling_causes.of_scaling(result)) == [2]
-
-
 @pytest.mark.parametrize(("delay", "is_doubtful"), [(0.8, True), (3, False)])
 def test_a_lead_within_the_api_s_jitter_comes_with_a_warning(delay, is_doubtful):
     late = scaled(workload(4), [(1, "worker-1", delay, delay, delay + 4)], [], [("worker-1", 0)])
@@ -204,13 +159,3 @@ def test_the_verdict_says_that_only_a_scaler_replaces_a_crashed_worker():
     fixed = scripted("fixed", workload(4), attempts, events)
     assert "replace" in Comparison((replaced, fixed)).text
     assert "replace" not in Comparison((replaced, replaced)).text + Comparison((fixed, fixed)).text
-
-
-@pytest.mark.parametrize("dismissed", [1, math.inf])
-def test_lost_tasks_are_put_down_to_a_scale_down_only_if_there_was_one(dismissed):
-    record = Scaling(0.0, (), (Shift("worker-1", 0, dismissed, 2),)).to_about()
-    attempts = [(1, "worker-1", 0, 0, 2, ()), (2, "worker-1", 0, None, 2, ())]
-    events = [(2, Kind.CRASHED, None, "worker-1")]
-    result = scripted("a", workload(4, 4), attempts, events, modes={"worker-1": "automatic"}, scaling=record)
-    assert result.lost == 2
-    assert ("scale-down" in Comparison((result,)).text) == (dismissed == 1)

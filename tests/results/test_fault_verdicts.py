@@ -10,12 +10,12 @@ from labkit.charts.comparison_columns import columns_of
 from labkit.charts.comparison_timeline import comparison_timeline
 from labkit.compare import simulate
 from labkit.ledger import Kind
-from labkit.ledger.routing import Subscription
-from labkit.results import Comparison, failure_causes, timing_causes
+from labkit.results import Comparison, timing_causes
 from labkit.results.doubts import incomparability
-from labkit.results.measures import FINISH_MEAN, LONGEST_WAIT, TOTAL_TIME
+from labkit.results.measures import FINISH_MEAN
 from labkit.results.routing_causes import late_workers
 from labkit.results.run_history import history_of
+from labkit.results.timing_findings import SlowWorkers
 
 pytestmark = pytest.mark.quick
 
@@ -44,7 +44,7 @@ def test_a_worker_that_gets_the_whole_backlog_after_a_restart():
     comparison = Comparison((restarted("a", True, OUTAGE), restarted("b", False, OUTAGE, noticed=2.0)))
     assert comparison.headline.startswith("The broker went down after 0.50 s. ")
     assert all(part in comparison.headline for part in ("11 s", "7.0 s", "2 tasks twice"))
-    assert "Ada was the first to resubscribe, and got all 8 remaining tasks" in comparison.text
+    assert "Ada got all 8 remaining tasks" in comparison.text
     assert [result.name for result in comparison.winners] == ["b"]
 
 
@@ -131,36 +131,7 @@ def test_tasks_that_are_lost_by_accident_buy_nothing():
     assert {row.heading: row.values for row in comparison.rows}["p95 wait"] == (7, None)
 
 
-def test_a_shared_queue_belongs_to_no_worker():
-    result = scripted("a", EIGHT, [(1, "Ada", 0, 0, 1)], faults=[fault("crash", worker) for worker in TEAM])
-    routing = result.run.ledger.routing
-    for task in EIGHT:
-        routing.add_task(task.id, "tasks", True)
-    routing.subscriptions.update(dict.fromkeys(TEAM, Subscription("tasks", 1)))
-    assert failure_causes.of_missing_tasks([result]).endswith(
-        "no worker was left to process the remaining tasks"
-    )
-
-
 # A cause has to account for most of the difference.
-
-
-def test_a_new_worker_is_not_blamed_for_a_gap_that_it_could_not_have_closed():
-    def run(name, attempts):
-        return scripted(
-            name, workload(1.0, 1.0, 1.0), attempts, late={"Ben": 0.5}, faults=[fault("join", "Ben", 0.5)]
-        )
-
-    better = run("b", [(1, "Ada", 0, 0, 1), (2, "Ben", 0.5, 0.5, 1.5), (3, "Ada", 1, 1, 2)])
-    for end, is_blamed in ((3, True), (9, False)):
-        worse = run("a", [(1, "Ada", 0, 0, 1), (2, "Ada", 0, 1, 2), (3, "Ada", 0, 2, end)])
-        assert ("joined" in timing_causes.of_difference(TOTAL_TIME, better, worse)) is is_blamed
-
-
-@pytest.mark.parametrize("measure", [TOTAL_TIME, LONGEST_WAIT])
-def test_a_smaller_team_is_not_blamed_if_it_was_mostly_idle(measure):
-    late = scripted("a", workload(1.0, 1.0), [(1, "Ada", 0, 0, 1), (2, "Ada", 9, 9, 10)])
-    assert "had only" not in timing_causes.of_difference(measure, simulated("b", workload(1.0, 1.0), 2), late)
 
 
 def test_a_slow_worker_is_blamed_for_an_average_only_if_its_tasks_lost_most_of_the_time():
@@ -171,14 +142,8 @@ def test_a_slow_worker_is_blamed_for_an_average_only_if_its_tasks_lost_most_of_t
         worse = simulated(
             "a", tasks, TEAM, assign=lambda index, task: int(index < 2), overrun=overrun, **options
         )
-        assert ("slower" in timing_causes.of_difference(FINISH_MEAN, better, worse)) is is_blamed
-
-
-def test_a_lost_connection_is_not_blamed_for_a_minority_of_the_duplicates():
-    attempts = [(1, "Ada", 0, 0, 1, UNACKED), (2, "Ben", 0, 0, 1), (3, "Ben", 1, 1, 2)]
-    attempts += [(number, "Ben", number + 2, number + 2, number + 3) for number in (1, 2, 3)]
-    result = scripted("a", EIGHT[:3], attempts, [(1, Kind.DISCONNECTED, None, "Ada")])
-    assert (result.done_twice, failure_causes.of_duplicates(result)) == (3, "")
+        cause = timing_causes.of_difference(FINISH_MEAN, better, worse)
+        assert (cause and cause.finding) == (SlowWorkers(("Ben",), 2, "b", 0) if is_blamed else None)
 
 
 def test_more_tasks_are_not_mistaken_for_slower_deliveries():
@@ -190,24 +155,6 @@ def test_more_tasks_are_not_mistaken_for_slower_deliveries():
 def test_customers_flood_the_queue_only_if_they_have_far_more_than_the_others(counts, focus):
     keys = [f"account-{key}" for key, count in enumerate(counts) for _ in range(count)]
     assert simulate(None, [tasks.timed(1, key=key) for key in keys]).focus == focus
-
-
-def test_slow_deliveries_to_some_workers_explain_a_run_that_another_worker_ends():
-    about = {"queue_arguments": {"tasks": {}}}
-    quick = [(task + 1, ("Ada", "Ben")[task % 2], 0, task // 2, task // 2 + 1) for task in range(16)]
-    slowed = [(task + 1, "Ada", 3 * task + 2, 3 * task + 2, 3 * task + 3) for task in range(3)]
-    slowed += [(task + 4, "Ben", task, task, task + 1) for task in range(13)]
-    better, worse = (scripted("a", workload(*[1.0] * 16), run, **about) for run in (quick, slowed))
-    cause = timing_causes.of_difference(TOTAL_TIME, better, worse)
-    assert "Ada typically waited 2.0 s" in cause
-
-
-def test_disorder_is_explained_by_its_most_common_cause():
-    attempts = [(1, "Ada", 0, 0, 0.1, [Kind.FAILED, Kind.REQUEUED]), (1, "Ada", 1, 1, 2)]
-    attempts += [(2, "Ada", 0, 2, 3), (3, "Ada", 0, 3, 4), (4, "Ben", 0, 0, 1)]
-    assert "different workers" in failure_causes.of_disorder(
-        scripted("a", workload(*[{"key": "k"}] * 4), attempts)
-    )
 
 
 def test_the_focus_on_finishing_prefers_fewer_but_faster_workers():

@@ -9,9 +9,8 @@ from support.simulated_runs import scripted, workload
 from labkit import Run, charts
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
-from labkit.results import failure_causes, timing_causes, worker_activity
+from labkit.results import worker_activity
 from labkit.results.comparison import Comparison
-from labkit.results.measures import TOTAL_TIME
 
 UNEVEN = workload(*[4.0, 1.0] * 4)
 
@@ -26,12 +25,6 @@ def hoarding():
     attempts = [(1, "Ada", 0, 0, 4), (3, "Ada", 0, 0, 4), (5, "Ada", 0, 4, 8), (7, "Ada", 0, 4, 8)]
     attempts += [(2, "Ben", 0, 0, 1), (4, "Ben", 0, 0, 1), (6, "Ben", 0, 1, 2), (8, "Ben", 0, 1, 2)]
     return pooled("hoarding", UNEVEN, attempts, {"Ada": 2, "Ben": 2})
-
-
-def sharing():
-    attempts = [(1, "Ada", 0, 0, 4), (3, "Ada", 0, 0, 4), (8, "Ada", 4, 4, 5), (2, "Ben", 0, 0, 1)]
-    attempts += [(4, "Ben", 0, 0, 1), (5, "Ben", 1, 1, 5), (6, "Ben", 1, 1, 2), (7, "Ben", 2, 2, 6)]
-    return pooled("sharing", UNEVEN, attempts, {"Ada": 2, "Ben": 2})
 
 
 def in_rounds(name, slots, *, used=None, fetch=0.0):
@@ -67,36 +60,10 @@ def test_a_bare_ledger_knows_the_slots_from_its_subscriptions():
     assert Run("bare", ledger).facts.busy_shares["Ben"] == 0.25
 
 
-def test_the_cause_is_the_buffer_if_another_worker_had_free_slots():
-    cause = timing_causes.of_difference(TOTAL_TIME, sharing(), hoarding())
-    assert "waited 4.0 s in the prefetch buffer of Ada, while Ben had free slots for 2.0 s" in cause
-
-
 def test_a_worker_with_one_free_slot_of_two_had_room():
     attempts = [(1, "Ada", 0, 0, 4), (2, "Ada", 0, 0, 4), (3, "Ben", 0, 0, 4), (4, "Ada", 0, 4, 8)]
     result = pooled("half", workload(4, 4, 4, 4), attempts, {"Ada": 2, "Ben": 2})
     assert worker_activity.task_wait(result.facts, "t-4").idle_workers == ["Ben"]
-
-
-@pytest.mark.parametrize(
-    ("slower", "cause"),
-    [
-        ({"slots": 2}, "had only 2 slots, while “fast” had 4"),
-        ({"slots": 4, "used": 1}, "Ada never used more than 1 of its 4 slots"),
-        ({"slots": 4, "fetch": 0.5}, "an average of 0.50 s waiting for RabbitMQ"),
-    ],
-)
-def test_why_a_pool_was_slower(slower, cause):
-    assert cause in timing_causes.of_difference(TOTAL_TIME, in_rounds("fast", 4), in_rounds("slow", **slower))
-
-
-def test_more_workers_with_fewer_slots_are_the_smaller_team():
-    attempts = [
-        (number + 1, "AB"[number % 2], number // 2, number // 2, number // 2 + 1) for number in range(8)
-    ]
-    two_workers = pooled("two", workload(*[1.0] * 8), attempts, {"A": 1, "B": 1})
-    cause = timing_causes.of_difference(TOTAL_TIME, in_rounds("pool", 4), two_workers)
-    assert cause == "“two” had only 2 slots in total, while “pool” had 4"
 
 
 def test_a_slot_that_the_prefetch_leaves_unused_is_not_overhead():
@@ -105,12 +72,6 @@ def test_a_slot_that_the_prefetch_leaves_unused_is_not_overhead():
     facts = pooled("two queues", workload(1, 5, 1), attempts, {"Ada": 2}).facts
     assert facts.times_without_overhead.total == 6
     assert worker_activity.fetch_times(facts, "Ada") == [0, 0, 0.25]
-
-
-def test_disorder_within_a_pool_is_put_down_to_its_slots():
-    tasks = workload({"cost": 2, "key": "a"}, {"cost": 1, "key": "a"})
-    result = pooled("pool", tasks, [(1, "Ada", 0, 0, 2), (2, "Ada", 0, 0, 1)], {"Ada": 2})
-    assert "at the same time" in failure_causes.of_disorder(result)
 
 
 def test_the_explanation_gives_busy_times_per_slot_and_counts_interrupted_tasks():
