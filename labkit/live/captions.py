@@ -39,8 +39,9 @@ def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) 
     tally = where.tally
     skipped = where.only_skipped()
     if tally.total:
+        done_word = tally.done_word(state.workers, skipped=skipped)
         parts = [
-            f"{{done}} of {plural(tally.total, 'task')} {tally.done_word(state.workers)}",
+            f"{{done}} of {plural(tally.total, 'task')} {done_word}",
             f"{{ready}} {Place.WAITING.value}",
             "{held}",
         ]

@@ -31,11 +31,12 @@ def ending_of(facts: RunFacts, sightings: Sightings | None = None) -> Ending:
         tally.places[task] = states.IN_FLIGHT
     records = [facts.records[name] for name in facts.workers]
     last_report = sightings.last_unacked_finish - (facts.first_task or 0.0)
+    places = _places(facts, tally)
     return Ending(
-        places=_places(facts, tally),
+        places=places,
         seconds=facts.workload_seconds(max(facts.makespan, last_report)),
         workers=len(records),
-        done_word=tally.done_word(records),
+        done_word=tally.done_word(records, skipped=places.get(Place.SKIPPED, 0)),
         work_word=tally.work_word(records),
         unacknowledged=_unacknowledged(facts, tally, sightings),
         done_twice=len(tally.done_twice()),

@@ -109,10 +109,10 @@ class Tally:
         """Return what the lab knows about the attempts that these workers have finished."""
         return ending.HANDLED if self._sightings.unacked_finishes else _either(self._words(workers))
 
-    def done_word(self, workers: Sequence[WorkerRecord]) -> str:
-        """Return what the lab knows about the tasks that count as done, given all the workers of the run."""
+    def done_word(self, workers: Sequence[WorkerRecord], *, skipped: int) -> str:
+        """Return what the lab knows about the tasks that count as done, other than the ``skipped`` ones."""
         words = self._words(workers)
-        if ending.HANDLED in words and self._acks_are_the_done_tasks(workers):
+        if ending.HANDLED in words and not skipped and self._acks_are_the_done_tasks(workers):
             words = (words - {ending.HANDLED}) | {ending.ACKNOWLEDGED}
         return _either(words)
 

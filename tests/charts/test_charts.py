@@ -512,6 +512,7 @@ def test_every_task_has_a_bar_with_its_number():
     assert {str(number) for number in range(1, 7)} <= set(words(chart))
     assert chart.sentence == (
         "In 1.5 s, worker-1 and worker-2 processed 3 tasks each and were busy 100% of the time."
+        " All 6 tasks were done in 1.5 s."
     )
 
 

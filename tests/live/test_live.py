@@ -527,9 +527,10 @@ def test_tasks_done_elsewhere_are_counted_in_picture_and_text():
         ledger.record(kind, f"t-{number}")
     scene = scene_of(ledger)
     assert scene["say"] == (
-        "0 of 3 tasks done, 0 queued, 0 with workers, 1 lost, 1 handed over (outcome unknown), 1 acknowledged elsewhere."
+        "0 of 3 tasks done, 0 queued, 0 with workers, 1 lost, 1 handed over (outcome unknown),"
+        " 1 acknowledged elsewhere."
     )
-    assert bins(scene).keys() == {"Lost", "Handed over", "Done elsewhere"}
+    assert bins(scene).keys() == {"Lost", "Handed over", "Acked elsewhere"}
 
 
 def test_a_playback_shows_the_progress_of_foreign_workers():

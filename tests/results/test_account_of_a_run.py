@@ -63,17 +63,15 @@ def generated(kind, seed):
     if kind == "experiment":
         return run
     modes = {"manual": PROBED, "forgotten": PROBED, AUTO_ACK: PROBED_AUTO_ACK}
-    rows = [
-        (
-            event.time,
-            event.kind,
-            event.task_id,
-            event.worker,
-            modes.get(event.note, event.note),
-            event.delivery,
+    rows = []
+    tags = {}
+    for number, event in enumerate(run.ledger.before_cleanup().events(), 1):
+        if event.kind in (Kind.DELIVERED, Kind.REDELIVERED):
+            tags[event.task_id, event.worker] = number
+        tag = tags.get((event.task_id, event.worker), 0)
+        rows.append(
+            (event.time, event.kind, event.task_id, event.worker, modes.get(event.note, event.note), tag)
         )
-        for event in run.ledger.before_cleanup().events()
-    ]
     return Run(kind, Ledger.from_events(rows))
 
 
@@ -339,7 +337,7 @@ def test_a_crash_is_missed_if_its_task_never_arrived(number, missed):
     assert list(missed_crashes(facts)) == missed
 
 
-ALL_DONE = Ending({Place.DONE: 3}, seconds=2, workers=2)
+ALL_DONE = Ending({Place.DONE: 3}, seconds=2.0, workers=2)
 KILL = Disturbance(Action.KILL, ["Ben"], moment=Moment.DURING_TASK, progress=3)
 
 

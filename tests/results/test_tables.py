@@ -307,7 +307,8 @@ def test_the_summary_names_at_most_60_tasks():
 @pytest.mark.parametrize(
     ("step", "text"),
     [
-        ("(handed_over)", "0 of 1 task known to be done, 1 handed over (outcome unknown). Task pay was handed over (outcome unknown)."),
+        ("(handed_over)", "0 of 1 task known to be done, 1 handed over (outcome unknown)."
+                      " Task pay was handed over (outcome unknown)."),
         ("(done_elsewhere)", "0 of 1 task done, 1 acknowledged elsewhere. Task pay was acknowledged elsewhere."),
         ("(vanished)", "0 of 1 task done, 1 unaccounted for."),
     ],
