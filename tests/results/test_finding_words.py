@@ -37,6 +37,9 @@ WORDS = {
     leftover.HeldBack(
         2, ADA
     ): "RabbitMQ held back the 2 waiting tasks because Ada had reached the prefetch limit",
+    leftover.Unsubscribed(
+        2, ADA
+    ): "Ada no longer had a consumer on the queue, so RabbitMQ kept the 2 waiting tasks",
     leftover.HandedOver(ADA, 1): (
         "Ada received 1 message with `auto_ack=True`, so RabbitMQ deleted it on delivery, and nothing shows whether"
         " the work was done"

@@ -107,8 +107,14 @@ def test_a_program_that_never_came_back_from_an_outage(mode, steps, expected):
 )
 def test_a_prefetch_count_means_nothing_with_automatic_acks(mode, subscription, expected):
     run = story(team(mode))
-    run.ledger.routing.subscriptions["Ada"] = subscription
+    run.ledger.routing.roster.enroll(WorkerSetup("Ada", subscription=subscription, ack=mode), 0.0)
     assert found(run, PrefetchWithAutoAck) == expected
+
+
+def test_a_prefetch_count_did_matter_before_a_worker_switched_to_automatic_acks():
+    run = story(team("manual") + "Ada delivered 1; Ada completes 1; Ada consuming: automatic")
+    run.ledger.routing.subscriptions["Ada"] = Subscription(QUEUE, 3)
+    assert found(run, PrefetchWithAutoAck) == []
 
 
 def timed(seconds, mode="probed", about=None, extra=""):

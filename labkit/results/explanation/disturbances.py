@@ -13,12 +13,10 @@ from labkit.faults import speed_factor
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
 from labkit.results.explanation.departures import Departure, deeds_of, deliveries_of, departures_of
+from labkit.results.explanation.intervention_text import Disturbance, Mishap, MissedCrash, Moment
 from labkit.results.explanation.trails import any_departures
-from labkit.results.explanation.wording import as_plain_text
+from labkit.results.explanation.wording import MAX_REASON_LENGTH, as_plain_text
 from labkit.results.facts import RunFacts
-from labkit.results.intervention_text import Disturbance, Mishap, MissedCrash, Moment
-
-MAX_REASON_LENGTH = 90
 
 # These are worth a mention even if they don't end a connection.
 _OTHER_ACTIONS = (Action.SILENCE, Action.DELAY, Action.LIMIT, Action.KILL_NODE, Action.END_LOOP)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.worker_record import Delivery
-from labkit.results.explanation.departures import deliveries_of, departures_of
+from labkit.results.explanation.departures import automatic_deliveries, deliveries_of, departures_of
 from labkit.results.explanation.disturbances import notable_departures
 from labkit.results.explanation.leftover_findings import (
     EarlyAck,
@@ -20,13 +20,14 @@ from labkit.results.explanation.leftover_findings import (
     NoConsumer,
     StillHeld,
     Unidentified,
+    Unsubscribed,
     WaitingElsewhere,
 )
 from labkit.results.explanation.trails import Trail, receivers, trails_behind, trails_of
 from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
 from labkit.results.run_history import history_of
-from labkit.results.worker_windows import is_full
+from labkit.results.worker_windows import is_full, limits_of
 
 
 def _with_outcome(facts: RunFacts, outcome: Outcome) -> list[Trail]:
@@ -51,7 +52,7 @@ def _consumed_queues(facts: RunFacts) -> set[str]:
     return earlier.union(*(subscriptions[worker].queues for worker in facts.workers))
 
 
-def is_elsewhere(facts: RunFacts, trail: Trail) -> bool:
+def _is_elsewhere(facts: RunFacts, trail: Trail) -> bool:
     """Return True if a task was published to a queue that none of the workers subscribed to."""
     consumed = facts.once(_consumed_queues)
     return bool(consumed and trail.queue and not trail.deliveries) and trail.queue not in consumed
@@ -59,7 +60,7 @@ def is_elsewhere(facts: RunFacts, trail: Trail) -> bool:
 
 def other_queues(facts: RunFacts) -> Iterator[WaitingElsewhere]:
     """Yield a finding if tasks were waiting in a different queue than the workers'."""
-    if waiting := [trail for trail in _with_outcome(facts, Outcome.WAITING) if is_elsewhere(facts, trail)]:
+    if waiting := [trail for trail in _with_outcome(facts, Outcome.WAITING) if _is_elsewhere(facts, trail)]:
         queues = sorted({trail.queue for trail in waiting if trail.queue})
         consumed = sorted(facts.once(_consumed_queues))
         yield WaitingElsewhere(len(waiting), tuple(queues), tuple(facts.workers), tuple(consumed))
@@ -67,26 +68,43 @@ def other_queues(facts: RunFacts) -> Iterator[WaitingElsewhere]:
 
 def backlog(facts: RunFacts) -> Iterator[Finding]:
     """Yield why tasks were still in the workers' queues at the end, if the record shows it."""
-    waiting = [trail for trail in _with_outcome(facts, Outcome.WAITING) if not is_elsewhere(facts, trail)]
+    waiting = [trail for trail in _with_outcome(facts, Outcome.WAITING) if not _is_elsewhere(facts, trail)]
     if not waiting or any(action.what is Action.END_LOOP for action in facts.ledger.actions):
         return
     queues = {trail.queue for trail in waiting}
-    subscriptions = facts.ledger.routing.subscriptions
-    consumers = [
-        worker
-        for worker in facts.workers
-        if None in queues or worker not in subscriptions or queues & set(subscriptions[worker].queues)
-    ]
     stopped_by_cleanup = {departure.worker for departure in facts.once(departures_of) if departure.is_cleanup}
-    present = [
-        worker
-        for worker in consumers
-        if facts.records[worker].state == "connected" or worker in stopped_by_cleanup
-    ]
-    if not present:
+    consumers = []
+    unsubscribed = []
+    for worker in facts.workers:
+        if facts.records[worker].state != "connected" and worker not in stopped_by_cleanup:
+            continue
+        if _has_unsubscribed(facts, worker, queues):
+            unsubscribed.append(worker)
+        elif _may_consume(facts, worker, queues):
+            consumers.append(worker)
+    if consumers:
+        if _are_all_full(facts, consumers, queues):
+            yield HeldBack(len(waiting), tuple(consumers))
+    elif unsubscribed:
+        yield Unsubscribed(len(waiting), tuple(unsubscribed))
+    else:
         yield NoConsumer(len(waiting), had_workers=bool(facts.records))
-    elif _are_all_full(facts, present, queues):
-        yield HeldBack(len(waiting), tuple(present))
+
+
+def _has_unsubscribed(facts: RunFacts, worker: str, queues: set[str | None]) -> bool:
+    """Return True if a worker once had a consumer on one of these queues, and had none at the end."""
+    had_consumer = False
+    has_consumer = False
+    for limits in limits_of(facts, worker):
+        has_consumer = any(consumer.queue in queues or None in queues for consumer in limits.consumers)
+        had_consumer = had_consumer or has_consumer
+    return had_consumer and not has_consumer
+
+
+def _may_consume(facts: RunFacts, worker: str, queues: set[str | None]) -> bool:
+    """Return False if a worker is known to use none of these queues. None is a queue that the record doesn't name."""
+    subscription = facts.ledger.routing.subscriptions.get(worker)
+    return subscription is None or None in queues or not queues.isdisjoint(subscription.queues)
 
 
 def _are_all_full(facts: RunFacts, workers: list[str], queues: set[str | None]) -> bool:
@@ -134,13 +152,13 @@ def lucky_acks(facts: RunFacts) -> Iterator[LuckyAcks]:
         return
     by_habit: defaultdict[EarlyAck, list[Delivery]] = defaultdict(list)
     for delivery in early:
-        by_habit[_habit(delivery)].append(delivery)
+        by_habit[_habit(facts, delivery)].append(delivery)
     how = next(habit for habit in EarlyAck if habit in by_habit)
     deliveries = by_habit[how]
     yield LuckyAcks(tuple(receivers(facts, deliveries)), len(trails_behind(facts, deliveries)), how)
 
 
-def _habit(delivery: Delivery) -> EarlyAck:
-    if delivery.mode.auto_ack:
+def _habit(facts: RunFacts, delivery: Delivery) -> EarlyAck:
+    if delivery in facts.once(automatic_deliveries):
         return EarlyAck.AUTOMATIC
     return EarlyAck.IN_CALLBACK if delivery.mode.probed else EarlyAck.BEFORE_WORK

@@ -62,6 +62,17 @@ class NoConsumer(Finding):
 
 
 @dataclass(frozen=True)
+class Unsubscribed(Finding):
+    """This many tasks are waiting, and the workers that used to consume from their queues are still connected."""
+
+    tasks: int
+    workers: tuple[str, ...]
+
+    def text(self) -> str:
+        return f"{names(self.workers)} no longer had a consumer on the queue, so RabbitMQ kept {_waiting(self.tasks)}"
+
+
+@dataclass(frozen=True)
 class HeldBack(Finding):
     """This many tasks are waiting, and none of the workers on their queues had room for another one."""
 

@@ -11,7 +11,7 @@ from labkit.ledger.events import QUEUE_GONE, RELEASED
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.worker_record import Delivery
-from labkit.results.account import ending_of
+from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.departures import Departure, deliveries_of, departures_of, rejections_of
 from labkit.results.explanation.disturbances import notable_departures
 from labkit.results.explanation.redelivery_findings import (

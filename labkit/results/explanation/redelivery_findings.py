@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
-from labkit.results.ending import repeat_words
+from labkit.results.explanation.ending import repeat_words
 from labkit.results.explanation.wording import TaskWords, names, pronouns, times
 from labkit.results.finding import Finding
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from labkit.results.account import ending_of
 from labkit.results.explanation import (
     dispatch_causes,
     leftover_causes,
@@ -12,11 +11,12 @@ from labkit.results.explanation import (
     scaler_causes,
     surprises,
 )
+from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.disturbances import disturbances_of, missed_crashes
+from labkit.results.explanation.intervention_text import joined
 from labkit.results.explanation.wording import sentence_case
 from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
-from labkit.results.intervention_text import joined
 
 MAX_SENTENCES = 4  # not counting the surprises, which are never left out
 # In the order in which they are told. If there are too many, those at the end are left out.
@@ -40,11 +40,11 @@ _TROUBLES = (
 def explain(facts: RunFacts) -> list[str]:
     """Return the sentences of the explanation of a run; see ``Run.explain``."""
     room = MAX_SENTENCES - len(facts.once(_causes)) - len(facts.once(leftover_causes.caveats))
-    sentences = [*_opening(facts, room), *map(_worded, findings(facts))]
+    sentences = [*_opening(facts, room), *(finding.text() for finding in findings(facts))]
     return [f"{sentence_case(sentence)}." for sentence in sentences]
 
 
-def findings(facts: RunFacts) -> list[Finding | str]:
+def findings(facts: RunFacts) -> list[Finding]:
     """Return what an explanation says after its opening, in order."""
     causes = facts.once(_causes)
     if not dispatch_causes.names_slow_worker(causes):
@@ -57,14 +57,10 @@ def findings(facts: RunFacts) -> list[Finding | str]:
     ]
 
 
-def _worded(finding: Finding | str) -> str:
-    return finding if isinstance(finding, str) else finding.text()
-
-
-def _causes(facts: RunFacts) -> list[Finding | str]:
+def _causes(facts: RunFacts) -> list[Finding]:
     """Return the causes that matter most, as many as there is room for."""
-    causes: list[Finding | str] = [finding for cause in _TROUBLES for finding in cause(facts)]
-    remarks: list[Finding | str] = [*missed_crashes(facts), *leftover_causes.lucky_acks(facts)]
+    causes: list[Finding] = [finding for cause in _TROUBLES for finding in cause(facts)]
+    remarks: list[Finding] = [*missed_crashes(facts), *leftover_causes.lucky_acks(facts)]
     if causes:
         causes += remarks
     else:

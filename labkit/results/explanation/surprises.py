@@ -27,6 +27,7 @@ from labkit.results.explanation.wording import TaskWords
 from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
 from labkit.results.pace import has_programs, times_as_long
+from labkit.results.worker_windows import limits_of
 
 CONNECTION_FORCED = 320  # the reply code of a shutdown
 MAX_ERRORS = 2  # kinds of exception that get a sentence each
@@ -146,11 +147,14 @@ def _stranded(facts: RunFacts) -> Iterator[Stranded]:
 
 def _ignored_prefetch(facts: RunFacts) -> Iterator[PrefetchWithAutoAck]:
     by_count: defaultdict[int, list[str]] = defaultdict(list)
-    for worker, subscription in facts.ledger.routing.subscriptions.copy().items():
-        if worker in facts.workers and facts.records[worker].auto_ack and not subscription.polls:
-            by_count[subscription.prefetch].append(worker)
-    for count in filter(None, by_count):
-        yield PrefetchWithAutoAck(tuple(by_count[count]), count)
+    for worker in facts.workers:
+        record = facts.records[worker]
+        if record.auto_ack and record.automatic == record.delivered:
+            consumers = [consumer for limits in limits_of(facts, worker) for consumer in limits.consumers]
+            for count in {consumer.prefetch for consumer in consumers if consumer.prefetch}:
+                by_count[count].append(worker)
+    for count, workers in sorted(by_count.items()):
+        yield PrefetchWithAutoAck(tuple(workers), count)
 
 
 def _notices(facts: RunFacts, kind: NoticeKind) -> list[Noticed]:

@@ -6,8 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from labkit.base.words import MAX_NAMED as MAX_NAMED
-from labkit.base.words import called, listed, natural, plural
+from labkit.base.words import MAX_NAMED, called, listed, natural, plural
 from labkit.results.phrases import MAX_NAME_LENGTH, one_line
 
 MAX_REASON_LENGTH = 90  # characters of the broker's reason for closing something
