@@ -14,7 +14,7 @@ from labkit.charts.timeline_layout import LOWEST_BAR, NOTE
 from labkit.charts.timeline_rows import MARK_WIDTH, TimelineRows
 from labkit.charts.trouble_text import early_ack_note, pause_word
 from labkit.ledger import Span
-from labkit.results.intervention_text import by_the_lab
+from labkit.results.explanation.intervention_text import by_the_lab
 from labkit.results.run_history import BlindSpot
 
 GROUND = {"facecolor": PAPER, "edgecolor": "none", "pad": 1}  # behind a text that lies on lines

@@ -10,9 +10,9 @@ from labkit.charts.chart_input import value_range
 from labkit.charts.trouble_text import early_ack_note, pause_word, period, trouble
 from labkit.ledger import Outcome
 from labkit.ledger.evidence import Evidence
-from labkit.results.account import account_of
-from labkit.results.ending import HANDLED, Account, Place
 from labkit.results.explanation import scaler_causes
+from labkit.results.explanation.account import account_of
+from labkit.results.explanation.ending import HANDLED, Account, Place
 from labkit.results.phrases import capitalized
 from labkit.results.run import warning
 from labkit.results.run_history import RunHistory

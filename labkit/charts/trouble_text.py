@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from labkit.base.words import some
 from labkit.ledger import Kind
 from labkit.results.explanation import scaler_causes
-from labkit.results.intervention_text import Disturbance, Mishap, by_the_lab, lab_did
+from labkit.results.explanation.intervention_text import Disturbance, Mishap, by_the_lab, lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run_history import RunHistory
 

@@ -1,4 +1,4 @@
-"""Put a moment of a run into words. Once the run is over, ``results.account`` provides the caption."""
+"""Put a moment of a run into words. Once the run is over, the caption is the run's ``Account``."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from labkit.ledger import task_states as states
 from labkit.live.run_state import RunState
 from labkit.live.scene import Totals, WorkerRow
 from labkit.live.task_locations import TaskLocations
-from labkit.results.ending import REJECTED_WORDS, RETRYING_WORDS, Place, repeat_words
-from labkit.results.intervention_text import Disturbance, Mishap, lab_did
+from labkit.results.explanation.ending import REJECTED_WORDS, RETRYING_WORDS, Place, repeat_words
+from labkit.results.explanation.intervention_text import Disturbance, Mishap, lab_did
+from labkit.results.explanation.tally import REJECTED, RETRYING
 from labkit.results.phrases import capitalized
-from labkit.results.tally import REJECTED, RETRYING
 
 # The words for each place of a tally
 PLACES = {

@@ -16,7 +16,7 @@ from labkit.live.histories import history
 from labkit.live.picture import BINS, Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, Scene, Token, WorkerRow
-from labkit.results.ending import DONE, WITH_WORKERS, Place
+from labkit.results.explanation.ending import DONE, WITH_WORKERS, Place
 
 # The latest tasks that each worker shows, in a tray of two rows or of one. More would lose their labels.
 LARGE_TRAY = 8

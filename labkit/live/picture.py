@@ -21,8 +21,8 @@ from labkit.live.scene import Bin, Pool, QueueRow, Scene, Slot, Token, WorkerRow
 from labkit.live.task_locations import TaskLocations, WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load, Sample
+from labkit.results.explanation.tally import REJECTED, RETRYING
 from labkit.results.facts import RunFacts
-from labkit.results.tally import REJECTED, RETRYING
 
 MAX_WORKERS = 64  # in the picture; the others are only counted
 MAX_ROWS = 8  # with more workers, only the tasks in progress are drawn

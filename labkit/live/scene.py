@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple, TypedDict
 
-from labkit.results.ending import WITH_WORKERS
+from labkit.results.explanation.ending import WITH_WORKERS
 
 Scene = dict[str, Any]  # see ``Picture.scene``; ``Film.stamp`` adds its place in the film
 

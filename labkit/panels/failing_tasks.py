@@ -22,7 +22,7 @@ from labkit.panels.experiment import (
     count_setting,
     emails,
 )
-from labkit.results.ending import Place
+from labkit.results.explanation.ending import Place
 from labkit.tasks import Task
 
 DEAD_LETTER_QUEUE = f"{QUEUE}.failed"

@@ -14,7 +14,7 @@ from labkit.errors import SavedRunError
 from labkit.ledger import Ledger, WorkerSetup, ledger_file
 from labkit.ledger.events import Counts
 from labkit.loads import Loads
-from labkit.results.account import ending_of
+from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.sentences import explain
 from labkit.results.explanation.text import Explanation
 from labkit.results.facts import RunFacts

@@ -11,8 +11,8 @@ from labkit.errors import UsageError
 from labkit.ledger import Delivery, Kind, Ledger, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.task_states import DISCONNECTS
-from labkit.results.account import ending_of
-from labkit.results.ending import Place
+from labkit.results.explanation.account import ending_of
+from labkit.results.explanation.ending import Place
 from labkit.results.facts import RunFacts
 from labkit.results.run import Run, warning
 from labkit.results.table_text import html_table

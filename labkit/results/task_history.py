@@ -12,8 +12,8 @@ from labkit.errors import UsageError
 from labkit.ledger import Delivery, Event, Kind, Ledger, Outcome, TaskStates, WorkerRecord
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.task_states import DISCONNECTS, IN_FLIGHT, WAITING
-from labkit.results.ending import Place
-from labkit.results.intervention_text import lab_does
+from labkit.results.explanation.ending import Place
+from labkit.results.explanation.intervention_text import lab_does
 from labkit.results.run import Run
 from labkit.results.run_history import EXITS
 from labkit.results.scaling import Scaling

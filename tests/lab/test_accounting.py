@@ -48,7 +48,7 @@ def test_the_tasks_of_a_producer_that_died_are_never_published(lab, tmp_path, fa
         assert not run.counts.adds_up
         assert run.ledger.task_ids(Outcome.UNPUBLISHED) == unpublished
         table = tables.who_had_what(run)
-        assert table.text.startswith(f"50 tasks: 7 done, 43 never published. Warning: {reason}")
+        assert table.text.startswith(f"7 of 50 tasks done, 43 never published. Warning: {reason}")
         assert [cell.result for cell in table.rows["no worker"]] == ["never published"] * 43
         assert reason in repr(tables.task_history(run, unpublished[0]))
     comparison = Comparison((measure(finished, Strategy(), producer.workload, 1, 0),))

@@ -195,7 +195,7 @@ def test_a_program_that_disconnects_after_a_run_is_not_in_the_next_one(lab):
         queue = lab.queue("second")
         lab.workers(1, queue, names=["Ada"])
         run = lab.run(tasks.equal(3), queue)
-    assert run.workers == ["Ada"] and "stopped" not in charts.timeline(run).sentence
+    assert run.workers == ["Ada"] and "disconnected" not in charts.timeline(run).sentence
 
 
 def test_a_program_behind_the_tap_also_takes_part_in_the_next_run(lab):

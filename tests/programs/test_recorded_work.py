@@ -14,7 +14,7 @@ from labkit.errors import ProgramError, WaitTimeoutError
 from labkit.lab import completion
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.notices import NoticeKind
-from labkit.results.account import account_of
+from labkit.results.explanation.account import account_of
 from labkit.results.explanation.sentences import findings
 from labkit.results.explanation.surprise_findings import PrefetchWithAutoAck, SlowWorker
 from labkit.results.pace import difference_in_work

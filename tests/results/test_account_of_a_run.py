@@ -18,13 +18,13 @@ from labkit.ledger.lab_actions import Action, LabAction
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
 from labkit.results import Run
-from labkit.results.account import MANY_DELIVERIES, account_of, ending_of
-from labkit.results.ending import Account, Ending, Place, Tasks
+from labkit.results.explanation.account import MANY_DELIVERIES, account_of, ending_of
 from labkit.results.explanation.disturbances import disturbances_of, missed_crashes
+from labkit.results.explanation.ending import Account, Ending, Place, Tasks
+from labkit.results.explanation.intervention_text import Disturbance, Mishap, MissedCrash, Moment, joined
+from labkit.results.explanation.tally import Sightings
 from labkit.results.facts import RunFacts
-from labkit.results.intervention_text import Disturbance, Mishap, MissedCrash, Moment, joined
 from labkit.results.run_history import history_of
-from labkit.results.tally import Sightings
 
 pytestmark = pytest.mark.quick
 

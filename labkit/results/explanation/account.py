@@ -10,13 +10,13 @@ from labkit.base.words import MAX_NAMED
 from labkit.ledger import Kind, Outcome
 from labkit.ledger import task_states as states
 from labkit.ledger.events import RETURNED_AT_ONCE
-from labkit.results.ending import Account, Ending, Place, Tasks
 from labkit.results.explanation.disturbances import disturbances_of
+from labkit.results.explanation.ending import Account, Ending, Place, Tasks
+from labkit.results.explanation.intervention_text import Disturbance
+from labkit.results.explanation.tally import REJECTED, RETRYING, Sightings, Tally, tally_of
 from labkit.results.explanation.trails import Removal, held_until_cleanup, removals_of
 from labkit.results.facts import RunFacts
-from labkit.results.intervention_text import Disturbance
 from labkit.results.run_history import history_of
-from labkit.results.tally import REJECTED, RETRYING, Sightings, Tally, tally_of
 
 MIN_LOOP_DELIVERIES = 3  # from which it's worth saying how often a task was delivered
 MANY_DELIVERIES = 9  # from which that matters more than the other redelivered tasks
@@ -77,7 +77,7 @@ def _places(facts: RunFacts, tally: Tally) -> dict[Place, int]:
 
 
 def _skipped(facts: RunFacts) -> int:
-    if RETURNED_AT_ONCE not in facts.ledger.notes.copy().values():
+    if RETURNED_AT_ONCE not in list(facts.ledger.notes.values()):
         return 0
     return list(facts.ledger.outcomes_of(facts.only_skipped).values()).count(Outcome.DONE)
 

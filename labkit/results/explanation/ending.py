@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from labkit.base.words import called, duration, listed, plural
 from labkit.ledger import Outcome
+from labkit.results.explanation.intervention_text import Disturbance, joined
 from labkit.results.finding import Finding
-from labkit.results.intervention_text import Disturbance, joined
 from labkit.results.phrases import capitalized
 
 # What the lab knows about a task that is over. A program may have caught an error, so its tasks aren't "done".
@@ -127,7 +127,7 @@ class Ending(Finding):
         if place is Place.DONE:
             return self.done_word
         if place not in (Place.IN_FLIGHT, Place.WAITING):
-            return place.value
+            return str(place.value)
         count = self.places[place]
         words = f"still {place.value}"
         if place is Place.IN_FLIGHT and count > 1 and self.workers > 1:
@@ -153,7 +153,7 @@ class Ending(Finding):
 
     def _predicate(self, place: Place) -> str:
         if place is Place.EXPIRED:
-            return place.value
+            return str(place.value)
         return f"{_was(self.places[place])} {self.words(place)}"
 
 
