@@ -376,6 +376,8 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.get_by_role("textbox", name="Latency").fill("-1", timeout=RUN)
     wait_for_banner(page, "The latency can't be")
     page.get_by_role("textbox", name="Latency").fill("")
+    page.get_by_role("combobox", name="Goal").select_option("finish")
+    wait_for_banner(page, "Which strategy handles this workload best?")
 
     # These tasks last until the race is stopped, however busy the browser is.
     page.get_by_role("combobox", name="Tasks").select_option("costs")
