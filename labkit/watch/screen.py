@@ -73,7 +73,8 @@ class LoadsScreen:
         news = []
         for watch in sampler.watches.values():
             for finding in watch.findings:
-                is_own = not sampler.reader.is_single and finding.problem not in SHARED_PROBLEMS
+                is_shared = finding.problem in SHARED_PROBLEMS or summary.spans_queues(finding)
+                is_own = not sampler.reader.is_single and not is_shared
                 queue = f"{summary.label(watch, sampler)}: " if is_own else ""
                 key = (queue, finding.problem, finding.warning)
                 if key not in self._announced and finding.last_seen is None and not finding.is_over:

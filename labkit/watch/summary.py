@@ -98,7 +98,7 @@ def own_findings(watch: QueueWatch) -> list[QueueFinding]:
     return [finding for finding in watch.findings if finding.problem not in SHARED_PROBLEMS]
 
 
-def _spans_queues(finding: QueueFinding) -> bool:
+def spans_queues(finding: QueueFinding) -> bool:
     """Return True if each of a worker's queues has this same finding."""
     return finding.problem == "hoarding" and is_among_single_active(finding)
 
@@ -107,7 +107,7 @@ def _joint_findings(watches: Sequence[QueueWatch]) -> list[QueueFinding]:
     """Return each finding that spans a worker's queues once."""
     findings: dict[tuple[str, tuple[str, ...]], QueueFinding] = {}
     for watch in watches:
-        for finding in filter(_spans_queues, watch.findings):
+        for finding in filter(spans_queues, watch.findings):
             key = (watch.vhost, finding.workers)
             findings[key] = min(findings.get(key, finding), finding, key=importance)
     return sorted(findings.values(), key=importance)
@@ -115,7 +115,7 @@ def _joint_findings(watches: Sequence[QueueWatch]) -> list[QueueFinding]:
 
 def _separate_findings(watch: QueueWatch) -> list[QueueFinding]:
     """Return the findings that a report on several queues lists under this one."""
-    return [finding for finding in own_findings(watch) if not _spans_queues(finding)]
+    return [finding for finding in own_findings(watch) if not spans_queues(finding)]
 
 
 def shared_findings(sampler: QueueSampler) -> list[QueueFinding]:
@@ -201,7 +201,7 @@ def queue_blocks(
     """Return the verdict, the findings, the balance and the workers of one queue."""
     now = watch.readings[-1] if watch.readings else None
     report: list[Block] = [*findings]
-    stated = [*findings, *filter(_spans_queues, watch.findings)]
+    stated = [*findings, *filter(spans_queues, watch.findings)]
     if not any(watch.verdict.sentence == finding.sentence for finding in stated):
         report.insert(0, verdict_text(watch))
     is_stream = bool(now and now.queue and now.queue.type == "stream")

@@ -25,6 +25,7 @@ from labkit.watch.chart import joint_chart, watch_chart
 from labkit.watch.evidence import QueueEvidence
 from labkit.watch.findings import QueueFinding
 from labkit.watch.joint_loads import joint_loads
+from labkit.watch.screen import LoadsScreen
 from labkit.watch.sparklines import with_sparklines
 
 
@@ -57,7 +58,7 @@ def test_one_worker_that_is_active_on_every_shard_is_named_and_is_the_charts_tit
 
 
 @pytest.mark.parametrize("count", [2, 3, 5])
-def test_a_worker_that_is_active_on_every_queue_is_one_finding_of_uneven_load(count):
+def test_a_worker_that_is_active_on_every_queue_is_one_finding_of_uneven_load(count, capsys):
     queues = [Queue(f"jobs.{number}", pause=5, single_active=True) for number in range(count)]
     names = [queue.name for queue in queues]
     workers = [Worker(name, names, prefetch=1) for name in ("Ada", "Ben")]
@@ -75,6 +76,8 @@ def test_a_worker_that_is_active_on_every_queue_is_one_finding_of_uneven_load(co
     text = "\n".join(rendering.text_lines(blocks, 1000))
     assert (text.count("The load is uneven"), text.count(f"is active on {count} queues")) == (1, 1)
     assert "healthy system" not in text
+    LoadsScreen(sampler).update()
+    assert capsys.readouterr().out.count("The load is uneven") == 1
 
 
 def test_single_active_consumers_that_are_spread_out_only_have_a_backlog():
