@@ -41,9 +41,10 @@ LOG_MARK = re.compile(
     r"(?i)(?:^|[ \[])(?:debug|info|warn(?:ing)?|error|fatal)[\]:/ ]|\[[^\[\]]{0,30}:\d\d:\d\d[^\[\]]{0,30}\]"
     r"|(?:^| )\w+=\S|:\d\d\S{0,20} +[a-z][\w.:\[\]()-]+ [^,;|\t]{10}"
 )
+LEVELS = ("DEBUG", "INFO", "WARN", "WARNING", "ERROR", "FATAL", "CRITICAL")
 # How a log message begins: with a tag in brackets or a level, perhaps after the time, and then words.
 LOG_LINE = re.compile(
-    rf"(?:{DATE_AND_TIME}[\s:|-]+)?(?:\[[^\[\]{{}}\"]+\]|(?:DEBUG|INFO|WARN(?:ING)?|ERROR|FATAL|CRITICAL)\b).*[^\W\d]"
+    rf"(?:{DATE_AND_TIME}[\s:|-]+)?(?:\[[^\[\]{{}}\"]+\]|(?:{'|'.join(LEVELS)})\b).*[^\W\d]"
 )
 MAX_QUOTED_LENGTH = 40  # characters
 SAMPLE_LINES = 60
@@ -78,6 +79,10 @@ def log_lines(rows: pd.DataFrame, separator: str) -> dict[int, str]:
         return {}
     short = rows[rows.iloc[:, -1].fillna("") == ""].fillna("")
     beginnings = short.iloc[:, 0] + separator + short.iloc[:, 1]
+    # This is much faster than looking at each row, and most tables have no messages.
+    text = "".join(beginnings.to_numpy(object))
+    if not any(mark in text for mark in ("[", *LEVELS)):
+        return {}
     messages = {}
     for index, first, *others in short[beginnings.map(LOG_LINE.match).notna()].itertuples():
         # Python's logging puts a comma before the milliseconds.
