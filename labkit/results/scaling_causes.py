@@ -17,7 +17,7 @@ from labkit.results.scaling import NO_API, ScalerSettings, Scaling
 from labkit.results.scaling_shortage import Reason, Shortage, shortage, slots_per_worker
 from labkit.results.slot_use import Period
 from labkit.results.strategy_result import Result
-from labkit.results.worker_activity import MAJORITY
+from labkit.results.worker_activity import MAJORITY, last_attempt
 
 # A scaler's lag and its workers' startup count as one cause, because they follow each other at every scale-up.
 _CAUSES = ((Reason.LAG, Reason.STARTUP), (Reason.UNCOUNTED,), (Reason.TARGET,), (Reason.MAXIMUM,))
@@ -42,20 +42,33 @@ def mistake(facts: RunFacts) -> Finding | None:
 
 
 def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | None:
-    """Return why the scaler of ``worse`` had fewer workers than ``better`` did, if that made it lose."""
+    """Return how the scaler of ``worse`` made it lose on this measure, or None if no single cause stands out."""
     facts = worse.facts
-    if facts.scaling is None or measure.group is not None or not _differ_only_in_size(better, worse):
+    if facts.scaling is None or measure.group is not None:
+        return None
+    enough = MAJORITY * (measure.value(worse) - measure.value(better))
+    if measure.quantity == "total" and _setback(facts) > max(0.0, enough):
+        return of_scaling(worse)
+    if not _differ_only_in_size(better, worse):
         return None
     most_slots = better.peak_workers * slots_per_worker(better.facts)
     own = facts.once(shortage, most_slots)
     rivals = better.facts.once(shortage, most_slots)
     extra = own.missing(list(Reason)) - rivals.missing(list(Reason))
-    enough = MAJORITY * (measure.value(worse) - measure.value(better))
     for reasons in _CAUSES:
         is_main_reason = own.missing(reasons) - rivals.missing(reasons) > MAJORITY * extra > 0
         if is_main_reason and own.seconds(reasons) > enough:
             return attributed(worse.name, _too_few_workers(worse, own, reasons[0]))
     return None
+
+
+def _setback(facts: RunFacts) -> float:
+    """Return how much later the run's last task started for good because a scale-down had interrupted it."""
+    last = last_attempt(facts)
+    interrupted = [
+        attempt for attempt in facts.once(cost.scaler_interruptions) if attempt.task_id == last.task_id
+    ]
+    return last.started - interrupted[0].started if interrupted else 0.0
 
 
 def _differ_only_in_size(better: Result, worse: Result) -> bool:

@@ -11,6 +11,7 @@ from itertools import pairwise
 
 from labkit.results.facts import RunFacts
 from labkit.results.scaling import Reading, ScalerSettings, Scaling
+from labkit.results.worker_activity import slots_used
 
 
 class Reason(Enum):
@@ -46,8 +47,8 @@ class Shortage:
 
 
 def slots_per_worker(facts: RunFacts) -> int:
-    """Return how many tasks a worker of this run could process at the same time."""
-    return max(facts.conditions.slots.values(), default=1)
+    """Return the most tasks that any worker processed at the same time. A prefetch limit can leave slots unused."""
+    return max((slots_used(facts, worker) for worker in facts.workers), default=1)
 
 
 def shortage(facts: RunFacts, most_slots: float = math.inf) -> Shortage:

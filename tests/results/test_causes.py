@@ -250,6 +250,7 @@ def reconnecting(batch, *, lag=0.0, ben_starts=True):
 @pytest.mark.parametrize(("batch", "seconds"), [(4, 2), (2, 0.5)])
 def test_a_worker_that_gets_the_backlog_when_it_reconnects(batch, seconds):
     worse = reconnecting(batch, lag=0.25)
+    worse.run.ledger.routing.subscriptions.update(dict.fromkeys(["Ada", "Ben"], Subscription("tasks", 1)))
     better = simulated("b", workload(*[1.0] * 6), 2)
     assert cause(worse, better, gap=2 * seconds - 0.001) == kinds.BacklogOnReconnecting("Ada", batch, 4)
     assert not isinstance(cause(worse, better, gap=2 * seconds), kinds.BacklogOnReconnecting)
@@ -284,6 +285,15 @@ def test_a_new_worker_that_finds_little_in_the_queue(delivered, finished):
 def test_the_backlog_is_not_blamed_if_the_new_worker_found_or_finished_as_much(delivered, finished):
     found = cause(joined("a", delivered, finished), joined("b", 1, 3), gap=-1)
     assert not isinstance(found, kinds.LittleLeftToJoin)
+
+
+def test_the_work_that_a_new_worker_missed_is_shared_among_the_others():
+    tasks = workload(*[1.0] * 6)
+    about = {"late": {"Cy": 0.5}, "faults": [fault("join", "Cy", 0.5)]}
+    start = [(number + 1, TEAM[number % 2], 0, number // 2, number // 2 + 1) for number in range(4)]
+    worse = scripted("a", tasks, [*start, (5, "Ada", 0, 2, 3), (6, "Ben", 0, 2, 3)], **about)
+    better = scripted("b", tasks, [*start, (5, "Cy", 0.5, 0.5, 1.5), (6, "Cy", 1.5, 1.5, 2.5)], **about)
+    assert_explains(1, kinds.LittleLeftToJoin("Cy", 0, 0, "b", 2), worse, better)
 
 
 def test_a_paused_worker_that_holds_a_task():
@@ -429,6 +439,12 @@ def test_a_slow_worker_is_blamed_for_a_wait_in_its_buffer_but_not_for_one_in_the
     assert_explains(3, expected, buffered, better, LONGEST_WAIT)
     assert cause(queued, better, FINISH_95, gap=7.999) != expected
     assert cause(queued, better, FINISH_95, gap=8) == expected
+
+
+def test_a_slow_worker_can_hold_up_one_class_of_tasks():
+    tasks = workload(*[{"cost": 1.0, "task_class": "z"}] * 3)
+    results = pinned("a", tasks, "BBB", speeds=[1, 0.25]), pinned("b", tasks, "AAA", speeds=[1, 0.25])
+    assert_explains(3, kinds.SlowWorkers(("Ben",), 3, "b", 0), *results, wait_of(class_of))
 
 
 def test_a_slow_worker_is_not_blamed_for_a_wait_elsewhere():

@@ -123,6 +123,7 @@ ALSO_UNACKED = [(3, "Ada", 2, 2, 2.25, [Kind.FINISHED]), (3, "Ada", 7, 7, 8)]
     ("attempts", "events", "counts"),
     [
         (ACKED, OUTAGE, (1, 0)),
+        ([*ACKED, (2, "Ada", 1, 1, 2), (2, "Ada", 6, 6, 7)], OUTAGE, (2, 0)),
         (UNACKED, reconnection(2.5, 4), (0, 1)),
         (ACKED + UNACKED, OUTAGE + reconnection(2.5, 4), (1, 1)),
         (ACKED + UNACKED + ALSO_UNACKED, reconnection(2.5, 4), (0, 2)),

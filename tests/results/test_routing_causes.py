@@ -112,6 +112,17 @@ def test_a_late_worker_is_blamed_only_for_the_work_that_it_missed(end, delay, ot
     assert (found and found.finding) == (JoinedAfterRouting(("Ben",)) if is_blamed else None)
 
 
+@pytest.mark.quick
+@pytest.mark.parametrize(("end", "is_blamed"), [(2.4, True), (2.5, False)])
+def test_the_missed_work_is_shared_among_the_other_workers(end, is_blamed):
+    work = workload(1, 1, 1)
+    about = {"late": {"Cy": 0.5}, "faults": [fault("join", "Cy", 0.5)]}
+    start = [(1, "Ada", 0, 0, 1), (2, "Ben", 0, 0, 1)]
+    better = scripted("b", work, [*start, (3, "Cy", 0.5, 0.5, 1.5)], **about)
+    worse = scripted("a", work, [*start, (3, "Ada", 1, 1, end)], chooses_queues=True, **about)
+    assert bool(routing_causes.of_difference(TOTAL_TIME, better, worse)) == is_blamed
+
+
 def test_a_worker_that_joins_after_the_last_task_was_routed_is_explained(lab):
     faults = [Fault("join", after=0.2)]
     better, worse = lab.compare(

@@ -202,9 +202,16 @@ def test_the_size_is_not_blamed_for_other_differences():
     assert cause(worse, simulated("b", TWO, 2, speeds=[2, 2])) is None
     assert cause(worse, simulated("b", TWO, 2, about={"faults": [fault("pause", "worker-1")]})) is None
     assert cause(worse, FIXED, 1, of_class) is None
-    assert cause(flapping(), simulated("b", workload(10, 10), 2), 0.1) is None
     assert cause(simulated("b", TWO, 1), catching_up(0, 1)) is None
     assert timing_causes.of_tie([catching_up(0, 0)] * 2) is None
+
+
+def test_interruptions_explain_the_total_time_if_they_set_the_last_task_back():
+    better = simulated("b", workload(10, 10), 2)
+    assert cause(flapping(), better, 15.999) == kinds.BusyWorkersRemoved(1, 2, 4)
+    assert cause(flapping(), better, 16) is None
+    assert cause(flapping(first_ends=21), better, 1) is None
+    assert cause(flapping(), better, 1, task_measure("median", "wait")) is None
 
 
 def test_a_maximum_that_was_never_reached_is_not_blamed():
