@@ -15,6 +15,7 @@ from labkit.ledger.worker_setup import WorkerSetup
 
 # Depending on its version, a quorum queue may cap a higher prefetch count.
 MAX_QUORUM_PREFETCH = 2000
+OWN_KINDS = ("thread", "process", "simulated")  # of workers whose limits the lab has set itself
 
 
 @dataclass(frozen=True)
@@ -64,9 +65,10 @@ def limits_at(routing: Routing, worker: str, time: float) -> Limits:
 
 
 def window_at(routing: Routing, worker: str, time: float, held: int) -> Window:
-    """Return a worker's window at a time of the ledger. It's uncertain if the worker ``held`` more than that."""
+    """Return a worker's window at a time of the ledger. It's uncertain if a program ``held`` more than that."""
     window = window_of(limits_at(routing, worker, time), routing.queues)
-    return Window() if 0 < window.limit < held else window
+    is_own = all(setup.kind in OWN_KINDS for setup in routing.roster.named(worker))
+    return Window() if 0 < window.limit < held and not is_own else window
 
 
 def window_of(limits: Limits, queues: Mapping[str, QueueSettings], only: str | None = None) -> Window:

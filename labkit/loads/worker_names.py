@@ -27,13 +27,19 @@ class WorkerNames:
         identified = {channel.worker for channel in channels if channel.run_id or channel.tap_id}
         outsiders = []
         for channel in consuming:
+            if channel.is_orphan:
+                continue
             if self._is_named_by_lab(channel, identified):
                 names[channel.connection] = channel.worker
             else:
                 outsiders.append(channel)
+        # A closed connection doesn't hold on to its name, so a worker that reconnects gets it back.
+        open_connections = {channel.connection for channel in channels if not channel.is_orphan}
+        taken = identified | {name for key, name in names.items() if key in open_connections}
         for channel in outsiders:
             if channel.connection not in names:
-                names[channel.connection] = _free_name(channel.worker, {*names.values(), *identified})
+                names[channel.connection] = _free_name(channel.worker, taken)
+                taken.add(names[channel.connection])
         self._by_connection = names
         return [
             replace(channel, worker=names.get(channel.connection, channel.worker)) for channel in channels

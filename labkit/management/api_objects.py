@@ -355,6 +355,7 @@ class Channel:
         standby: The queues for which it only stands by, as with a single active consumer.
         run_id: For a worker thread of a lab, the run that it belongs to.
         tap_id: For a connection through a lab's tap, what the tap knows it by.
+        is_orphan: True if the API no longer lists its connection, which has just closed.
     """
 
     name: str
@@ -372,6 +373,7 @@ class Channel:
     standby: tuple[str, ...] = ()
     run_id: str = field(default="", repr=False)
     tap_id: str = field(default="", repr=False)
+    is_orphan: bool = field(default=False, repr=False, compare=False)
 
     @property
     def consumer_count(self) -> int:
@@ -411,6 +413,7 @@ class Channel:
             standby=tuple(sorted(standby)),
             run_id=client.run_id if client else "",
             tap_id=client.tap_id if client else "",
+            is_orphan=client is None,
             **counts,
         )
 

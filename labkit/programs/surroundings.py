@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Protocol
 
@@ -39,6 +39,8 @@ class ProgramTap(Protocol):
     def open(self) -> list[TappedConnection]: ...
 
     def _watch_work(self, watcher: WorkWatcher) -> None: ...
+
+    def reserve_names(self, names: Sequence[str]) -> None: ...
 
     def connections_of(self, program: Program) -> list[TappedConnection]: ...
 

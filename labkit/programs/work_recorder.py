@@ -83,10 +83,11 @@ class WorkRecorder:
 
     # --- called by a tap: see ``WorkWatcher`` ------------------------------------------------
 
-    def watches(self, worker: str, consumer: str) -> bool:
+    def watches(self, worker: str, consumer: str, pid: int | None = None) -> bool:
         with self._ledger.locked():
             # Copies of a script may choose the same tag.
-            for program in sorted(self._scripts, key=lambda program: program.name != worker):
+            own = [program for program in self._scripts if program.has_process(pid)]
+            for program in own or sorted(self._scripts, key=lambda program: program.name != worker):
                 reports = self._scripts[program].reports
                 reports.read()
                 if consumer in reports.consumers:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from labkit.ledger import Kind
 from labkit.ledger.limits import Limits
 from labkit.ledger.roster import MAX_CHANGES
-from labkit.ledger.windows import Window, history_of, window_of
+from labkit.ledger.windows import OWN_KINDS, Window, history_of, window_of
 from labkit.results.facts import RunFacts
 
 DELIVERIES = (Kind.DELIVERED, Kind.REDELIVERED)
@@ -97,7 +97,7 @@ def _is_reliable(facts: RunFacts, worker: str) -> bool:
     setups = facts.ledger.routing.roster.named(worker)
     if not all(0 < len(history_of(setup)) < MAX_CHANGES for setup in setups):
         return False
-    if all(setup.kind in ("thread", "process", "simulated") for setup in setups):
+    if all(setup.kind in OWN_KINDS for setup in setups):
         return True
     queues = facts.ledger.routing.queues
     capacities = [
@@ -115,10 +115,10 @@ def _is_reliable(facts: RunFacts, worker: str) -> bool:
 def run_window(facts: RunFacts, worker: str) -> RunWindow:
     """Return what a worker could hold from the run's first delivery until its last."""
     history = [limits for limits in limits_of(facts, worker) if limits.consumers]
+    if history and facts.records[worker].auto_ack and not has_recorded_limits(facts, worker):
+        return RunWindow(Window(inf, 1), is_steady=True)
     if not history or not facts.once(_is_reliable, worker):
         return RunWindow()
-    if facts.records[worker].auto_ack and not has_recorded_limits(facts, worker):
-        return RunWindow(Window(inf, 1), is_steady=True)
     times = facts.once(_delivery_times) or [inf]
     before = [limits for limits in history if limits.time <= times[0]]
     during = [limits for limits in history if times[0] < limits.time <= times[-1]]

@@ -168,7 +168,7 @@ class ConnectionRecorder:
         watcher = self.recorder.watcher
         if watcher is None or (self.is_worker and self._watcher is None):
             return False
-        if watcher.watches(self.name, consumer):
+        if watcher.watches(self.name, consumer, self.pid):
             self._watcher = watcher
             if not (automatic and self.is_worker):
                 self.session.change_mode(PROBED_AUTO_ACK if automatic else PROBED)

@@ -226,8 +226,12 @@ class ProxiedConnection:
 
         A program that the lab has named can't take the name of another one.
         """
-        reserved = frozenset() if self._recorder is None else self._recorder.program_names
-        if self._find_program is None or (event.name and event.name not in reserved):
+        recorder = self._recorder
+        if (
+            recorder is None
+            or self._find_program is None
+            or (event.name and not recorder.must_identify(event.name))
+        ):
             self._named(event.name, event, ClientProgram())
             return
         transport = self.sides[True].transport
@@ -236,8 +240,8 @@ class ProxiedConnection:
 
         async def find_name() -> None:
             program = await finding
-            if event.name and program.name not in reserved:
-                program = ClientProgram(event.name)
+            if event.name and not {event.name, program.name} <= recorder.program_names:
+                program = ClientProgram(event.name, program.pid)
             if not self._one_side_closed:
                 self._named(program.name or event.product or "client", event, program)
             self.forwarders[False].set_silent(False)  # also if the broker has closed: these bytes say why
@@ -300,7 +304,7 @@ def _rewriters(
     """Return what changes the broker's proposal of a heartbeat, and the properties and vhost of the client (True)."""
 
     def propose(tune: spec.Connection.Tune) -> None:
-        tune.heartbeat = heartbeat
+        tune.heartbeat = heartbeat or 0
 
     def add_mark(login: spec.Connection.StartOk) -> None:
         login.client_properties = {**(login.client_properties or {}), TAP_ID: mark}

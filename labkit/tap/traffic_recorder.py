@@ -53,8 +53,8 @@ class WorkWatcher(Protocol):
     publishes: Counter[int | None]  # how many messages each process has published, by its ID
     results: Counter[str]  # how many messages workers have published to each queue that only collects them
 
-    def watches(self, worker: str, consumer: str) -> bool:
-        """Return True if it sees the work of the consumer with this tag."""
+    def watches(self, worker: str, consumer: str, pid: int | None = None) -> bool:
+        """Return True if it sees the work of the consumer with this tag, whose process may be known."""
 
     def delivered(self, session: Session, task_id: str, event: amqp_events.Delivered) -> int:
         """Expect work on a delivery, and return the number that the delivery has in the ledger."""
@@ -193,6 +193,11 @@ class TrafficRecorder:
             unique = f"{name} {number}"
         self._connections.append(client)
         return unique
+
+    def must_identify(self, label: str) -> bool:
+        """Return True if a connection with this name may belong to one of the lab's programs."""
+        setup = self.ledger.routing.roster.present(label)
+        return self.watcher is not None and (setup is None or setup.kind == "program")
 
     def _is_connected_thread(self, name: str) -> bool:
         """Return True if a built-in worker has this name, and already has a connection."""

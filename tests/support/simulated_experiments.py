@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action, LabAction
+from labkit.ledger.limits import ChannelLimits, ConsumerLimit, Limits
 from labkit.ledger.routing import QueueSettings, Subscription
 from labkit.results.run import Run
 from labkit.tasks import Task
@@ -280,6 +281,9 @@ class Experiment:
             ledger.routing.add_task(f"t-{task}", "tasks", self.persistent)
         for worker in self.workers.values():
             ledger.routing.subscriptions[worker.name] = Subscription("tasks", worker.prefetch)
+            if self.tapped:
+                consumer = ConsumerLimit("tasks", worker.prefetch, worker.ack == "automatic")
+                ledger.routing.roster.amend(worker.name, limits=(Limits(0.0, (ChannelLimits((consumer,)),)),))
         ledger.record_depths({"tasks": len(self.ready)})
         settings = [{"name": worker.name, "speed": worker.speed} for worker in self.workers.values()]
         return Run("simulated", ledger, about={"workers": [] if self.tapped else settings})
