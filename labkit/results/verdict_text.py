@@ -84,13 +84,17 @@ def _caveats(verdict: Verdict) -> list[str]:
 def _main_finding(verdict: Verdict) -> str:
     """Return the first finding, and say so if it rests on the model or on acks rather than on observed work."""
     finding = _findings(verdict)[0].text
-    if circumstances.about_text(verdict.results, "command"):
+    if circumstances.about_text(verdict.results, "command") and not _doubts_acks(verdict):
         is_tie = finding.startswith(TIE)
         finding = f"Judging by acks, i{finding[1:]}" if is_tie else f"Judging by acks: {finding}"
     simulated = [result.facts.conditions.simulated for result in verdict.results]
     if not any(simulated):
         return finding
     return f"{SIMULATED if all(simulated) else 'Partly simulated'}: {finding}"
+
+
+def _doubts_acks(verdict: Verdict) -> bool:
+    return verdict.doubt is not None and verdict.doubt.reason == "acks"
 
 
 def _findings(verdict: Verdict) -> list[Sentence]:
@@ -103,7 +107,7 @@ def _findings(verdict: Verdict) -> list[Sentence]:
         findings.insert(0, Sentence(f"{outage}, so {CANNOT_TELL}"))
     elif outage:
         findings[0] = Sentence(f"{outage}. {findings[0].text}")
-    if verdict.unseen and (verdict.doubt is None or verdict.doubt.reason != "acks"):
+    if verdict.unseen and not _doubts_acks(verdict):
         findings.append(Sentence(ranking_text.unseen_text(verdict.unseen)))
     findings.append(Sentence(_cost(verdict), Priority.PRICE))
     findings += [worded(scaling_causes.of_scaling(result), Priority.CONTEXT) for result in verdict.results]

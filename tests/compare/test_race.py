@@ -272,7 +272,7 @@ def test_in_turn_one_strategy_ends_before_the_next_begins_and_the_verdict_says_w
     referee.start(lab, ["round-robin", "prefetch"], tasks.equal(4, cost=0))
     results = referee.results()
     assert referee.calls == ["race begins", "1 begins", "1 ends", "2 begins", "2 ends", "race ends"]
-    assert "ran one after another because the tasks involve so little work" in results.text
+    assert "ran one after another because the tasks involve so little work" in results.in_turn
 
 
 @pytest.mark.parametrize("in_turn", [False, True])

@@ -59,7 +59,7 @@ def test_the_stated_overhead_is_what_each_delivery_costs(overhead, stated):
     comparison = simulate(["prefetch"], [10] * 3, 1, overhead=overhead)
     starts = comparison.to_dataframe("task").started
     assert starts.tolist() == pytest.approx([overhead / 2 + number * (1 + overhead) for number in range(3)])
-    assert stated in comparison.text
+    assert stated in comparison.table()
 
 
 def test_every_strategy_runs_without_overhead():

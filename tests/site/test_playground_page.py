@@ -107,9 +107,9 @@ def test_a_note_about_one_strategy_stays_out_of_the_others_verdicts(lab):
     # These tasks differ but have no priorities, so the priority queue makes some up.
     uneven = replace(TINY, make_tasks=lambda: [tasks.timed(cost, key="a") for cost in (0.5, 1)])
     recording = record(lab, uneven)
-    assert "had no priorities" in recording.comparison([STRATEGIES["priority-queue"]]).text
+    assert "had no priorities" in recording.comparison([STRATEGIES["priority-queue"]]).table(1000)
     others = [strategy for strategy in recording.results if strategy not in REFUSED]
-    assert "had no priorities" not in recording.comparison(others).text
+    assert "had no priorities" not in recording.comparison(others).table(1000)
 
 
 def test_the_race_the_verdict_and_the_numbers_are_those_of_the_picked_strategies(playground, recording):

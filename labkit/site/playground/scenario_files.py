@@ -86,9 +86,10 @@ def _outcome(recording: Recording, strategies: list[Strategy]) -> dict[str, str]
     """Return the HTML of everything that depends on the reader's choice of strategies."""
     comparison = recording.comparison(strategies)
     headline = f"{comparison.headline}."
-    details = verdict_text.details(comparison.verdict)
+    sentences = [verdict_text.details(comparison.verdict)]
     if comparison.in_turn and len(comparison) > 1:
-        details += " This page replays the runs side by side."
+        sentences += [comparison.in_turn, "This page replays the runs side by side."]
+    details = "".join(f" {sentence}" for sentence in sentences if sentence)
     winners = [result.name for result in comparison.winners]
     rows = [(row, _cells(row)) for row in comparison.rows]
     return {
