@@ -100,6 +100,10 @@ OTHERS_DONE = "Ben delivered 2 3; Ben completes 2 3;"
             [Retried(Retry.DEAD_LETTERED, ADA, tasks("1"), 1)],
         ),
         ("Ada delivered 1; Ada dead_lettered 1", []),
+        (
+            f"{REJECTED_TWICE} Ben redelivered 1; Ben rejected 1",
+            [Retried(Retry.REQUEUED, ADA, tasks("1"), 2)],
+        ),
     ],
 )
 def test_how_often_a_task_was_sent_back_and_who_acknowledged_it(steps, expected):
@@ -130,6 +134,11 @@ def test_rejections_are_left_to_the_delivery_limit_that_they_exceeded():
             [Starved(tasks("2"), tasks("3 4"))],
         ),
         ("Ada delivered 1; Ada requeued 1", {}, []),
+        (
+            "Ada delivered 1; Ada requeued 1; published 4; Ada redelivered 1",
+            {},
+            [Starved(tasks("1"), tasks("2 3 4"))],
+        ),
     ],
 )
 def test_only_tasks_that_were_waiting_in_the_same_queue_were_overtaken(steps, queue_of, expected):

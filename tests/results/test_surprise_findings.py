@@ -1,7 +1,7 @@
 """An explanation finds what was unusual about a run's programs, and tells its findings in a fixed order."""
 
 import pytest
-from support.made_up_shifts import flapping, graceful
+from support.made_up_shifts import CRASHED, flapping, graceful
 from support.stories import QUEUE, found, story, tasks
 
 from labkit.ledger import WorkerSetup
@@ -221,3 +221,8 @@ def test_a_built_in_worker_that_stops_after_the_work_was_cleaned_up(steps, is_cl
     run = story(f"{team('manual')} Ben delivered 1; {steps}")
     run.ledger.routing.roster.enroll(WorkerSetup("Ada", kind="thread"), 0.0)
     assert [left.is_cleanup for left in run.facts.once(departures_of)] == [is_cleanup]
+
+
+def test_a_scale_down_is_told_apart_from_a_crash():
+    for how, is_scale_down in [("stopped", True), (CRASHED, False)]:
+        assert any(left.is_scale_down for left in graceful(how).facts.once(departures_of)) == is_scale_down
