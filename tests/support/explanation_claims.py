@@ -430,11 +430,8 @@ def full_window(truth, who, limit, count, others):
     full = workers_that(truth, lambda worker: worker.connected and worker.is_full)
     same(who, full)
     assert {truth.workers[name].limit for name in full} == {int(limit)}
-    receivers = re.findall(NAME, others)
-    assert set(receivers).isdisjoint(full)
-    # Without redeliveries, the tasks are delivered in order.
-    last = max(task for name in full for task in truth.workers[name].first_received or [0])
-    later = [task for worker in truth.workers.values() for task in worker.first_received if task > last]
-    received = sum(worker.received for worker in truth.workers.values())
-    if received == sum(len(worker.first_received) for worker in truth.workers.values()):
-        assert int(count or 1) == len(later)
+    deliveries = [event for event in truth.events if event[1].name in ("DELIVERED", "REDELIVERED")]
+    filled = max(time for time, _, _, worker, _ in deliveries if worker in full)
+    later = [(task, worker) for time, _, task, worker, _ in deliveries if time > filled]
+    same(others, [worker for _, worker in later])
+    assert int(count or 1) == len({task for task, _ in later})
