@@ -415,6 +415,12 @@ def test_a_group_that_waits_behind_others(field, label_of, wait):
     assert_explains(6, expected, simulated("a", tasks, 1), urgent_first, wait_of(label_of))
 
 
+def test_a_task_s_class_is_named_whatever_it_waited_for():
+    tasks = workload(4.0, {"cost": 1.0, "task_class": "z"})
+    found = cause(pinned("a", tasks, "AA"), pinned("b", tasks, "AB"), wait_of(class_of))
+    assert found == kinds.IdleElsewhere(Wait("2", 4, task_class="z"), "Ada", True, "Ben", 4)
+
+
 @pytest.mark.parametrize(("cost", "is_blamed"), [(2.125, True), (2.0, False)])
 def test_other_groups_are_blamed_only_for_most_of_a_wait(cost, is_blamed):
     tasks = workload(*[{"cost": cost, "task_class": "x"}] * 2, *[{"cost": 2.0, "task_class": "z"}] * 6)
@@ -485,7 +491,8 @@ def losing(*losses):
 @pytest.mark.parametrize(
     ("losses", "example"),
     [
-        ((3, 4, 5, 0, 0, 0), Wait("2", 4)),
+        ((5, 3, 4, 0, 0, 0), Wait("3", 4)),
+        ((1, 2, 8), Wait("3", 8)),
         ((-3.75, -4.25, 4, 3.5, 4.5), Wait("3", 4)),
         ((-3.75, -4.25, 4, -3.5, 4.5), None),
         ((3.75, 4.25, -4, 3.5, 4.5), None),

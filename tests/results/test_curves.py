@@ -12,7 +12,18 @@ from matplotlib.text import Text
 from support.chart_text import words, written
 
 from labkit.compare import Study
-from labkit.results.curves.curves import AVERAGE_WAIT, LOAD, OUT_OF_ORDER, TREND, WORK, Axis, Dot
+from labkit.results.curves import chance, text
+from labkit.results.curves.curves import (
+    AVERAGE_WAIT,
+    LOAD,
+    OUT_OF_ORDER,
+    P95_WAIT,
+    TOTAL_TIME,
+    TREND,
+    WORK,
+    Axis,
+    Dot,
+)
 from labkit.results.curves.leads import Lead, LowestCurves, lowest_curves
 
 
@@ -230,6 +241,113 @@ def test_the_broker_s_largest_distance_from_the_model_is_stated():
     dots = (Dot(0, 0, 1.2, 1.1, 50, True), Dot(1, 1, 4.0, 2.5, 50, True), Dot(1, 0, 1.0, 1.2, 50, True))
     (sentence,) = made_up([[1, 2], [1, 2]], dots=dots).caveats
     assert re.findall(r"[\d.]+ s\b|“.”", sentence) == ["0.20 s", "“B”", "4.0 s", "2.5 s"]
+
+
+@pytest.mark.parametrize(
+    ("freedom", "expected"), [(1, 12.706), (2, 4.303), (5, 2.571), (6, 2.447), (9, 2.262)]
+)
+def test_the_critical_values_are_those_in_a_t_table(freedom, expected):
+    assert chance.critical_t(freedom, 0.05) == pytest.approx(expected, abs=0.001)
+
+
+@pytest.mark.parametrize(
+    ("quantity", "seeds", "simulated", "lowest", "margin"),
+    [
+        (P95_WAIT, 2, True, 100, 2),
+        (AVERAGE_WAIT, 2, True, 100, 3),
+        (P95_WAIT, 2, False, 100, 5),
+        (P95_WAIT, 1, False, 100, 10),
+        (TOTAL_TIME, 1, False, 100, 5),
+        (TOTAL_TIME, 1, False, 0.5, 0.05),
+        (TOTAL_TIME, 2, False, 0.5, 0.025),
+        (OUT_OF_ORDER, 1, True, 50, 20),
+        (OUT_OF_ORDER, 2, True, 50, 1),
+    ],
+)
+def test_how_large_a_lead_must_be_to_matter(quantity, seeds, simulated, lowest, margin):
+    study = replace(made_up([[0, 0, 0]], seeds=seeds), quantity=quantity, simulated=simulated)
+    study.samples[WORK][:] = 50
+    values = [lowest, lowest + 0.99 * margin, lowest + 1.01 * margin]
+    study.samples[quantity.column] = np.tile(np.array(values)[:, None], (1, 1, seeds))
+    assert (study.leaders, leads(study)) == ([[0, 1]], [("AB", 0)])
+
+
+@pytest.mark.parametrize(
+    ("trend", "work", "growing_seeds", "settles"),
+    [
+        ((10, 11, 12, 16.1), 5.3, 5, False),
+        ((10, 11, 12, 16), 1, 5, True),
+        ((10, 11, 11, 30), 1, 5, True),
+        ((10, 11, 12, 18), 6, 5, True),
+        ((10, 20, 30, 90), 1, 4, False),
+        ((10, 20, 30, 90), 1, 3, True),
+    ],
+)
+def test_a_backlog_counts_as_growing_only_if_it_grew_steadily_and_far(trend, work, growing_seeds, settles):
+    study = made_up([[1]])
+    study.samples[WORK][:] = work
+    for fifth, wait in zip(TREND, trend, strict=True):
+        study.samples[fifth][:] = wait
+    study.samples[TREND[-1]][0, 0, growing_seeds:] = trend[0]
+    (point,) = study.points[0]
+    assert (point.settles, point.wins) == (settles, False)
+
+
+def test_each_kind_of_unreliable_point_gets_a_warning():
+    study = made_up([[1, 2], [1, 2]], overloaded=[(1, 0), (1, 1)], incomplete=[(0, 1)])
+    study.samples["done_twice"][0, 0] = study.samples["done_twice"][1, 1] = 0.5
+    assert list(text.warnings(study)) == [
+        "The backlog was still growing for “A” and “B” with 2 workers, so longer runs may have longer waits.",
+        "Up to 1 task per run went undone for “B” with 1 worker; those numbers cover only the other tasks.",
+        "Some tasks were done twice for “A” with 1 worker, and for “B” with 2 workers.",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("durations", "share"),
+    [
+        ((100, 100), ""),
+        ((99, 99), "1% of the average task's duration"),
+        ((11, 10), "10% of the average task's duration"),
+        ((12, 10), "10% of the average task's duration for “B”"),
+    ],
+)
+def test_an_overhead_of_more_than_one_percent_gets_a_warning(durations, share):
+    study = made_up([[1, 2], [1, 2]], overhead=1.0)
+    study.samples[WORK][0] = 500
+    study.samples[WORK][1] = np.array(durations)[:, None]
+    warning = (
+        f"The overhead is up to {share}, so the results may differ from textbook formulas, which ignore it."
+    )
+    assert list(text.warnings(study)) == ([warning] if share else [])
+
+
+@pytest.mark.parametrize(
+    ("values", "settings", "expected"),
+    [
+        (1, {"seeds": 1, "simulated": False}, "Raced on RabbitMQ once"),
+        (2, {"seeds": 1, "overhead": 0}, "Simulated once per point with no overhead per delivery"),
+        (2, {"seeds": 2, "overhead": 0}, "Simulated with 2 seeds and no overhead per delivery"),
+    ],
+)
+def test_where_the_numbers_come_from(values, settings, expected):
+    assert text.source(made_up([[1, 2]] * values, **settings)) == expected
+
+
+@pytest.mark.parametrize(
+    ("axis", "positions", "heading", "place"),
+    [
+        (Axis("utilization", (0.1, 0.5, 0.9)), [0, 2], "Utilization", "at 10% or 90% utilization"),
+        (Axis("latency", (0.005, 0.9), 1), [0, 1], "One-way latency", "at a latency of 5 ms to 900 ms"),
+        (Axis("mean", (5, 10), 0.1), [0], "Mean duration", "when mean is 0.5 s"),
+        (Axis("spread", (0.5, 2)), [1], "Spread of durations", "at a spread of 2"),
+        (Axis("count", (1000, 2000)), [0], "Number of tasks", "when count is 1,000"),
+        (Axis("max_length", tuple(range(7))), [0, 2, 4], "Max length", "when max length is 0, 2 or 4"),
+        (Axis("workers", tuple(range(7))), [0, 2, 4, 6], "Workers", "at 4 of the 7 points"),
+    ],
+)
+def test_the_words_for_an_axis(axis, positions, heading, place):
+    assert (axis.heading, axis.where(positions)) == (heading, place)
 
 
 @pytest.mark.parametrize("count", [2, 12])

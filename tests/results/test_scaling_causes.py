@@ -184,7 +184,9 @@ def test_why_a_scaler_had_too_few_workers(worse, seconds, expected):
     assert mistake(worse) == (expected if isinstance(expected, kinds.RunningTasksUncounted) else None)
 
 
-@pytest.mark.parametrize(("seen", "expected"), [(3.5, kinds.RunningTasksUncounted(4.5)), (4, None)])
+@pytest.mark.parametrize(
+    ("seen", "expected"), [(3.5, kinds.RunningTasksUncounted(4.5)), (4, None), (7, None)]
+)
 def test_the_metric_is_blamed_only_for_most_of_the_shortage(seen, expected):
     result = one_by_one(seen, metric="ready")
     assert mistake(result) == cause(result, FIXED, 1) == expected
