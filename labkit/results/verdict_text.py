@@ -123,7 +123,10 @@ def _outcomes(verdict: Verdict) -> Iterator[Sentence]:
         return
     if verdict.incomplete:
         yield from _losses(verdict)
-        yield worded(failure_causes.of_missing_tasks(verdict.incomplete))
+        # That the lab itself ended a run is a warning, and not only a cause.
+        cut_short = [result for result in verdict.incomplete if scaling_causes.of_giving_up(result.facts)]
+        priority = Priority.REQUIRED if cut_short else Priority.CAUSE
+        yield worded(failure_causes.of_missing_tasks(cut_short or verdict.incomplete), priority)
     if any(result.done_twice for result in verdict.results):
         yield from _with_duplicates(verdict)
     else:

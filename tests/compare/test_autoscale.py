@@ -24,7 +24,9 @@ from labkit.compare.scaling.strategy import Autoscale
 from labkit.compare.worker_pool import check_plan
 from labkit.errors import CancelledError, ManagementError, ProgramError, UsageError
 from labkit.management import Management
+from labkit.results import scaling_causes
 from labkit.results.scaling import NO_API, NO_PROGRESS
+from labkit.results.scaling_findings import NoProgress
 
 PROGRAM = Path(__file__).parent / "programs" / "shift_worker.py"
 # It lets go of its only worker as soon as the API shows that the task has been delivered.
@@ -296,8 +298,8 @@ def test_a_command_s_interrupted_tasks_are_those_in_its_own_log(
     strategy = autoscale(**HASTY, max_workers=1, grace=grace, command=command(log, FOREVER, on_sigterm))
     comparison = lab.compare([strategy], tasks.equal(2, 1), loads=False, on_progress=str)
     (result,) = comparison
-    assert ("SIGTERM" in comparison.text) == (on_sigterm == "die")
-    assert ("longer grace" in comparison.text) == (on_sigterm == "finish")
+    assert scaling_causes.of_giving_up(result.facts) == NoProgress(True, on_sigterm == "die")
+    assert scaling_causes.of_giving_up(result.facts).text() in comparison.text
     assert log.read_text("utf-8").split() == ["start"] * result.interrupted == ["start"] * 2
     assert {shift.was_killed for shift in result.facts.scaling.shifts if shift.was_dismissed} >= {
         on_sigterm == "finish"
