@@ -21,10 +21,11 @@ _HANDS_OFF = re.compile(
     r"|ensure_future|delay|release|notify|notify_all|set_result"
 )
 _STORES = ("append", "appendleft", "add", "extend", "insert", "update", "setdefault", "set", "heappush")
-# Logging and bookkeeping, which take no time and don't do a task
+# Logging, bookkeeping and exiting, which take no time and don't do a task
 _TRIVIAL = re.compile(
     r"print|flush|debug|info|warning|error|exception|len|str|repr|int|float|round|decode|format|count|strip|split"
     r"|get|getpid|time|monotonic|perf_counter|now|strftime|append|add|set|basic_(ack|nack|reject|cancel)|stop_consuming"
+    r"|close|_?exit|quit|kill|abort"
 )
 
 # With these, a script can call a function without naming it.

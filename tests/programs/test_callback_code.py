@@ -75,6 +75,15 @@ def test_work_follows_an_ack_exactly_if_running_the_callback_shows_it(levels):
 
 
 @pytest.mark.parametrize(
+    "leave", ["os._exit(1)", "os.kill(os.getpid(), 9)", "connection.close(); sys.exit()"]
+)
+def test_exiting_after_an_ack_is_not_work(leave):
+    body = f"send()\n{ACK}\nif is_last:\n    {leave}"
+    assert not CallbackCode(ast.parse(script(body))).work_follows([3])
+    assert CallbackCode(ast.parse(script(f"{body}\nsend()"))).work_follows([3])
+
+
+@pytest.mark.parametrize(
     ("body", "is_done"),
     [
         (f"send()\nprint('sent', body)\n{ACK}", True),

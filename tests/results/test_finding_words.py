@@ -125,8 +125,12 @@ WORDS = {
         "Ben acknowledged task 1 before the work was done, so RabbitMQ had already deleted the message and couldn't"
         " redeliver it"
     ),
+    removal.Removed(Removal.ACK_IN_CALLBACK, ONE, BEN): (
+        "Ben acknowledged task 1 but didn't finish the callback, so the lab counts it as lost: RabbitMQ had already"
+        " deleted the message"
+    ),
     removal.Removed(Removal.ACK_AFTER_FAILURE, ONE, BEN): (
-        "Task 1 failed, but Ben acknowledged it anyway, so RabbitMQ deleted it as if it had succeeded"
+        "Task 1 failed, but Ben acknowledged it, so RabbitMQ deleted it as if it had succeeded"
     ),
     removal.Removed(
         Removal.REJECTED, ONE, BEN

@@ -56,7 +56,7 @@ def test_the_cause_of_a_removal_and_who_had_the_task_last(steps, expected):
         (
             "probed",
             "Ada delivered 2; Ada handed_over 2; Ada processes 2; Ada acknowledged 1; Ada crashed",
-            Removal.EARLY_ACK,
+            Removal.ACK_IN_CALLBACK,
         ),
         ("probed", "Ada dead_lettered 1: published to results", Removal.MOVED),
         ("foreign", "Ada dead_lettered 1: published to results", Removal.MOVED),

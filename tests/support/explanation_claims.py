@@ -159,7 +159,7 @@ def early_ack(truth, who, tasks):
     same_pairs(truth.log["acked before"], tasks, who)
 
 
-@claim("TASKS failed, but WHO acknowledged WORD anyway, so [a-z ]+")
+@claim("TASKS failed, but WHO acknowledged WORD, so [a-z ]+")
 def acked_failure(truth, tasks, who):
     same_pairs(truth.log["acked a failure"], tasks, who)
 

@@ -19,8 +19,13 @@ _SENTENCES = {
         "{who} acknowledged {tasks} before the work was done, so RabbitMQ had already deleted the {tasks.messages}"
         " and couldn't redeliver {tasks.it}"
     ),
+    # The rest of a callback may not be part of the work.
+    Removal.ACK_IN_CALLBACK: (
+        "{who} acknowledged {tasks} but didn't finish the callback, so the lab counts {tasks.it} as lost: RabbitMQ"
+        " had already deleted the {tasks.messages}"
+    ),
     Removal.ACK_AFTER_FAILURE: (
-        "{tasks.subject} failed, but {who} acknowledged {tasks.it} anyway, so RabbitMQ deleted {tasks.it} as if"
+        "{tasks.subject} failed, but {who} acknowledged {tasks.it}, so RabbitMQ deleted {tasks.it} as if"
         " {tasks.they} had succeeded"
     ),
     Removal.REJECTED: "{who} rejected {tasks} with `requeue=False`, so RabbitMQ discarded {tasks.it}",

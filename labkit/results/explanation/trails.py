@@ -27,6 +27,7 @@ class Removal(Enum):
 
     AUTO_ACK = auto()
     EARLY_ACK = auto()
+    ACK_IN_CALLBACK = auto()
     ACK_AFTER_FAILURE = auto()
     REJECTED = auto()
     REJECTED_TO_EXCHANGE = auto()
@@ -148,7 +149,9 @@ def _removal_by_worker(facts: RunFacts, trail: Trail) -> Removal | None:
         return None
     last = trail.deliveries[-1]
     if last.acked_early:
-        return Removal.AUTO_ACK if last in facts.once(automatic_deliveries) else Removal.EARLY_ACK
+        if last in facts.once(automatic_deliveries):
+            return Removal.AUTO_ACK
+        return Removal.ACK_IN_CALLBACK if last.mode.probed else Removal.EARLY_ACK
     if last.result == Kind.FAILED and last.end == Kind.ACKNOWLEDGED:
         return Removal.ACK_AFTER_FAILURE
     if last.end == Kind.REJECTED:
