@@ -11,6 +11,8 @@ from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
 from labkit.results import worker_activity
 from labkit.results.comparison import Comparison
+from labkit.results.explanation.leftover_findings import HeldBack
+from labkit.results.explanation.sentences import findings
 
 UNEVEN = workload(*[4.0, 1.0] * 4)
 
@@ -102,4 +104,4 @@ def test_a_backlog_is_put_down_to_the_prefetch_limit_of_its_own_queue(waiting_in
     ledger = scripted("held", workload(1, 1), [(1, "Ada", 0, 0, 1, [Kind.FINISHED])]).run.ledger
     ledger.routing.subscriptions["Ada"] = Subscription.of_consumers(["bulk", "urgent"], [1, 10], [None, None])
     ledger.routing.add_tasks({"t-1": "bulk", "t-2": waiting_in}, True, {})
-    assert ("reached the prefetch limit" in Run("held", ledger).explain()) == is_full
+    assert (HeldBack(1, ("Ada",)) in findings(Run("held", ledger).facts)) == is_full

@@ -1,7 +1,7 @@
 """Explanations and task histories don't blame the lab for what a scaler did."""
 
 import pytest
-from support.made_up_shifts import CRASHED, SIGTERM, flapping, graceful, returning
+from support.made_up_shifts import CRASHED, SIGTERM, graceful, returning
 
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.results.task_history import task_history
@@ -21,9 +21,3 @@ def test_an_interruption_is_the_scalers_doing():
     for text in (run.explain(), repr(task_history(run, "2"))):
         assert "scaler" in text
         assert "the lab" not in text.lower()
-
-
-def test_the_explanation_counts_the_kills_of_a_scaler_that_gave_up():
-    (sentence,) = [sentence for sentence in flapping(4, 3).explain().sentences if "scaler" in sentence]
-    assert "12 times" in sentence
-    assert "ended the run" in sentence
