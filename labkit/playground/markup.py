@@ -15,6 +15,7 @@ from labkit.compare.worker_pool import WORKER_KINDS
 from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details
 from labkit.playground.form import GOALS, MAX_FAULTS, OWN_WORKLOAD
+from labkit.results import verdict_text
 from labkit.tasks.poisson_arrivals import DURATIONS
 
 FOLDER = Path(__file__).with_name("front")
@@ -82,6 +83,7 @@ def _layout() -> jinja2.Template:
         duration=duration,
         fault_menu=fault_menu,
         verdict_details=verdict_details,
+        verdict_notes=verdict_text.notes,
         zip=zip,
     )
     environment.tests["built_in"] = is_built_in
