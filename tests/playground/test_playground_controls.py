@@ -296,15 +296,16 @@ def test_an_upload_names_its_columns_even_if_it_cannot_run(page):
     assert "<i>Auftrag was ignored" in text(page, ".lkp-caveat")
 
 
-def test_the_verdict_gives_advice_that_the_page_can_follow(page):
-    results = simulated_runs.uneven()
-    assert "--focus" in results.text
+def test_the_page_shows_the_verdict_and_the_notes_under_the_table(page):
+    results = simulated_runs.took(2.0, 3.0, about={"in_turn": "They <took> turns."})
     page.playground.results = results
     page.update()
     first = page.gallery.titles[0]
     page.gallery.drawn[first] = Drawing("", results.headline)
+    press(page, "result-tab", "Table")
+    assert text(page, ".lkp-table p") == "They <took> turns."
     press(page, "result-tab", first)
-    assert "Python tab" in text(page, ".lkp-result") and "--focus" not in text(page, "*")
+    assert "Assumed goal: finish quickly." in text(page, ".lkp-result")
     assert shown(page).select_one(".lkp-result h2").has_attr("hidden"), (
         "screen readers announce an empty heading"
     )
