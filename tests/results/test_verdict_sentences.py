@@ -107,7 +107,7 @@ def test_a_baseline_that_wins_does_not_cut_anything():
         simulated("b", STREAM, 1, fetch=0.5),
         simulated("c", STREAM, 1, fetch=0.9),
     )
-    assert findings(*results).startswith("“a” kept the 95th-percentile wait to 0 s, versus 0.50 s with “b”. ")
+    assert findings(*results).startswith("“a” kept the 95th-percentile wait to 0 s, versus 0.50 s with “b”.")
     assert "“c”" not in findings(*results)
 
 
