@@ -129,6 +129,7 @@ def test_a_fault_that_is_due_after_the_end_is_reported_as_too_late(lab):
     results = lab.compare(["round-robin", "prefetch"], tasks.equal(2), faults=faults, loads=False)
     assert [result.run.about["faults"] for result in results] == [[], []]
     assert "had already finished before this fault was due" in results.text
+    assert all(run.about["scheduled_faults"] for run in results.runs)
 
 
 def test_a_run_waits_for_the_worker_that_replaces_a_crashed_one(lab):

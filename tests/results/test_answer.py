@@ -48,6 +48,27 @@ def test_a_gap_is_large_from_a_quarter_of_the_shorter_time(slow, is_large):
     assert named(large_gap(took(2.0, slow).verdict)) == ((TOTAL_TIME, "a", "b") if is_large else None)
 
 
+@pytest.mark.parametrize(("slow", "is_large"), [(2.6, False), (6.0, True)])
+def test_a_gap_that_may_be_chance_is_not_large(slow, is_large):
+    assert bool(large_gap(took(2.0, slow, about={"random_workload": True}).verdict)) is is_large
+
+
+def test_a_narrow_lead_over_the_runner_up_may_be_chance():
+    tasks = workload(*[2.0] * 2, *[0.5] * 4)
+    about = {"random_workload": True}
+    short_first = simulated("b", tasks, 2, prefer=lambda task: -task.cost, about=about)
+    results = simulated("a", tasks, 1, speeds=[0.5]), simulated("c", tasks, 2), short_first
+    assert Comparison(results).headline == (
+        "“b” finished first, in 3.0 s, and beat “c” on the longest wait, which may be chance; “a” took 12 s"
+    )
+
+
+def test_a_tie_of_two_gives_both_waits():
+    tasks = workload(*[{"cost": 0.1, "delay": 1.0}] * 30)
+    results = simulated("a", tasks, 1, fetch=0.5), simulated("b", tasks, 1, fetch=0.53)
+    assert Comparison(results).headline.endswith("wait was 0.50 s with “a” and 0.53 s with “b”")
+
+
 def test_leaders_that_are_too_close_to_rank_are_contrasted_with_the_loser():
     tasks = workload(*[0.1] * 40)
     calm = simulated("calm", tasks, 2, speeds=[1, 1])

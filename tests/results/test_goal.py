@@ -98,6 +98,12 @@ def test_only_a_fault_that_the_user_asked_for_makes_safety_the_goal(events, abou
     assert goal(result)[0] == focus
 
 
+@pytest.mark.parametrize(("others", "focus"), [(3, "key"), (4, "order")])
+def test_a_flood_has_at_least_twice_as_many_tasks_as_another_customer(others, focus):
+    trickle = [{"cost": 1.0, "key": "small", "delay": 1.0}] * others
+    assert goal(simulated("a", workload(*[{"cost": 1.0, "key": "big"}] * 6, *trickle)))[0] == focus
+
+
 def test_the_busiest_customer_does_not_depend_on_how_fast_a_command_was():
     trickle = [{"cost": 1.0, "key": "steady", "delay": 1.0}] * 30
     work = workload(*[{"cost": 1.0, "key": "burst"}] * 8, *trickle)
