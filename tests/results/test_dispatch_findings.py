@@ -126,6 +126,14 @@ def test_a_latecomer_has_missed_the_earlier_deliveries():
     assert found == [shares(3, 1), Latecomer("Ben", 3)]
 
 
+def test_nobody_is_too_late_while_tasks_are_still_waiting():
+    assert dispatched(pair(), BACKLOG, 4, joined={"Ben": 3.0}) == [shares(3, 0), Latecomer("Ben", 3)]
+
+
+def test_a_worker_whose_connection_is_not_in_the_record_is_no_latecomer():
+    assert dispatched([thread("Ada")], IN_TURN) == [Shares((("Ada", 2), ("Ben", 2)))]
+
+
 def idle(ada, ben, setups=None, costs=(1, 1), **more):
     script = f"2 Ada start 1, 2 Ben start 2, {2 + ada} Ada done 1, {2 + ben} Ben done 2"
     return list(idleness(run_of(setups or pair(), script, costs, published=2.0, **more).facts))

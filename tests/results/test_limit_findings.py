@@ -114,6 +114,11 @@ def test_only_the_limits_between_the_first_and_the_last_delivery_count(changed, 
     assert window_at(facts.ledger.routing, "Ada", 2.05, 1).capacity == (5 if changed == 2 else 3)
 
 
+def test_a_worker_that_subscribed_after_the_last_delivery_has_its_latest_limits():
+    ben = program("Ben", Limits(3.0, (channel(9),)), Limits(4.0, (channel(9, shared=2),)))
+    assert run_window(run_of([thread("Ada"), ben], HOLDS_TWO, [1, 1]).facts, "Ben").steady.capacity == 2
+
+
 def test_limits_that_were_uncertain_for_a_while_give_no_number_for_the_run():
     ada = program("Ada", channel(None), Limits(3.0, (channel(5),)))
     assert run_window(facts_of(ada, "2 Ada to 1, 4 Ada to 2"), "Ada") == RunWindow()
