@@ -131,7 +131,7 @@ def test_nobody_is_too_late_while_tasks_are_still_waiting():
 
 
 def test_a_worker_whose_connection_is_not_in_the_record_is_no_latecomer():
-    assert dispatched([thread("Ada")], IN_TURN) == [Shares((("Ada", 2), ("Ben", 2)))]
+    assert dispatched([thread("Ada")], IN_TURN) == [Shares((("Ben", 2), ("Ada", 2)))]
 
 
 def idle(ada, ben, setups=None, costs=(1, 1), **more):
