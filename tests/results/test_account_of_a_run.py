@@ -14,6 +14,7 @@ from labkit.ledger import Kind, Ledger
 from labkit.ledger import task_states as states
 from labkit.ledger.events import RETURNED_AT_ONCE
 from labkit.ledger.evidence import AUTO_ACK, PROBED, PROBED_AUTO_ACK
+from labkit.ledger.interventions import Intervention
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
@@ -21,7 +22,15 @@ from labkit.results import Run
 from labkit.results.explanation.account import MANY_DELIVERIES, account_of, ending_of
 from labkit.results.explanation.disturbances import disturbances_of, missed_crashes
 from labkit.results.explanation.ending import Account, Ending, Place, Tasks
-from labkit.results.explanation.intervention_text import Disturbance, Mishap, MissedCrash, Moment, joined
+from labkit.results.explanation.intervention_text import (
+    Disturbance,
+    Mishap,
+    MissedCrash,
+    Moment,
+    joined,
+    lab_did,
+    lab_does,
+)
 from labkit.results.explanation.tally import Sightings
 from labkit.results.facts import RunFacts
 from labkit.results.run_history import history_of
@@ -382,3 +391,37 @@ def test_joined_clauses_name_the_lab_once_and_stop_after_four():
     assert joined(["the lab a", "the lab b"]) == "the lab a, and b"
     assert joined(["the lab a", "b", "the lab c", "d"]) == "the lab a, b, the lab c, and d"
     assert joined(list("abcde")) == "a, b, c, d, and more disruptions followed"
+
+
+@pytest.mark.parametrize(
+    ("action", "past", "present"),
+    [
+        (Action.KILL, "killed Ben", "kills Ben"),
+        (Action.PLANNED_CRASH, "crashed Ben", "crashes Ben"),
+        (Action.STOP, "stopped Ben", "stops Ben"),
+        (Action.RESTART, "restarted Ben", "restarts Ben"),
+        (Action.CUT, "cut @", "cuts @"),
+        (Action.DISCONNECT, "closed @", "closes @"),
+        (Action.DROP_ACK, "cut @", "cuts @"),
+        (Action.DROP_CONFIRM, "dropped a confirm and cut @", "drops a confirm and cuts @"),
+        (Action.SILENCE, "blocked @", "blocks @"),
+        (Action.DELAY, "added latency to @", "adds latency to @"),
+        (Action.LIMIT, "throttled @", "throttles @"),
+        (Action.CLOSE_CHANNEL, "made RabbitMQ close a channel on @", "makes RabbitMQ close a channel on @"),
+        (Action.RESTART_BROKER, "restarted RabbitMQ", "restarts RabbitMQ"),
+        (Action.KILL_BROKER, "killed RabbitMQ", "kills RabbitMQ"),
+        (Action.KILL_NODE, "killed a RabbitMQ node", "kills a RabbitMQ node"),
+        (Action.END_LOOP, "ended a redelivery loop", "ends a redelivery loop"),
+    ],
+)
+def test_wording_of_each_action(action, past, present):
+    deed = Intervention(0, action, "Ben")
+    expected = [f"the lab {words}".replace("@", "Ben's connection") for words in (past, present)]
+    assert [lab_did([deed]), lab_does(deed)] == expected
+
+
+def test_a_kill_follows_the_disconnect_that_the_tap_recorded_a_moment_later():
+    ledger = tapped_runs.ledger((0, "a", "on", "foreign 1"), (1, "a", "to", 1), (3, "a", "cut"), published=1)
+    ledger.actions = (LabAction(2, Action.DROP_ACK, "a"), LabAction(2.99, Action.KILL, "a"))
+    disturbances = disturbances_of(RunFacts(ledger, {}))
+    assert [disturbance.what for disturbance in disturbances] == [Action.DROP_ACK, Action.KILL]
