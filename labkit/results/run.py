@@ -15,7 +15,6 @@ from labkit.ledger import Ledger, WorkerSetup, ledger_file
 from labkit.ledger.events import Counts
 from labkit.loads import Loads
 from labkit.results.explanation.account import ending_of
-from labkit.results.explanation.sentences import explain
 from labkit.results.explanation.text import Explanation
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import SIMULATED
@@ -183,6 +182,9 @@ class Run:
         They name whatever the lab itself did, such as killing a worker, and anything unusual, such as an exception.
         They give a cause only if the record shows it. Code, such as ``auto_ack=True``, is enclosed in single backticks.
         """
+        # The causes are a tenth of the modules that a script would otherwise load.
+        from labkit.results.explanation.sentences import explain
+
         first, *others = explain(self.facts)
         return Explanation.of([self._labeled(first), *others])
 

@@ -299,15 +299,13 @@ def test_a_reconnected_worker_is_not_an_unmonitored_consumer(lab, type):
     [(["Ada", "Ada"], False), (["Ada", "Ada#2"], False), (["Ada", "ctag1.x"], True), (["tapped"], False)],
 )
 def test_only_a_consumer_with_an_unknown_tag_is_unmonitored(tags, seen):
-    api = SimpleNamespace(
-        consumers=lambda queue: [SimpleNamespace(tag=tag) for tag in tags],
-        alias=lambda tags: "worker.py" if "tapped" in tags else None,
-    )
+    api = SimpleNamespace(consumers=lambda queue: [SimpleNamespace(tag=tag) for tag in tags])
     session, ada = (
         SimpleNamespace(management=api, depth=lambda queue: (0, 2)),
         SimpleNamespace(queues=("q", "r"), polls=False, consumer_tags=("Ada", "Ada#2")),
     )
     missing = MissingTasks(session, Ledger(), ["q"], [ada])
+    missing.is_tapped = lambda tag: tag == "tapped"
     assert missing.ready_messages() == 0 and missing.others is seen
 
 

@@ -110,7 +110,9 @@ class Disturbance(Finding):
         return self.what in (Action.STOP, Mishap.LEFT)
 
     def brief(self) -> str:
-        """Return only what happened and how often: "the lab killed Ben"."""
+        """Return only what happened and how often: "the lab killed Ben". A closed connection keeps its reason."""
+        if self.what is Mishap.CONNECTION_CLOSED and self.reason:
+            return f"{self._clause()} ({self.reason}){self._how_often()}"
         return self._clause() + self._how_often()
 
     def text(self) -> str:
