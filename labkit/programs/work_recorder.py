@@ -158,7 +158,7 @@ class WorkRecorder:
         if report["kind"] == "started":
             work.started = report["time"]
             self._record(Kind.STARTED, work, None, report["time"], moment)
-        elif report["kind"] == "answered":
+        elif report["kind"] == "answered" and work.answer is None:
             self._record_answer(work, report, moment)
         elif report["kind"] == "ended":
             if not work.has_result and work.undecided is None:
@@ -199,9 +199,12 @@ class WorkRecorder:
 
     def _came_first(self, work: _Work, end: float) -> bool:
         """Return True if the code after a callback's ack turned out to be an afterthought, such as writing a log."""
-        if work.answer is None or not self._scripts[work.program].code.work_precedes(work.answer["lines"]):
+        if work.answer is None:
             return False
         before: float = work.answer["time"] - (work.started or end)
+        # Only work that is too quick to time has to be found in the code.
+        if before < A_WHILE and not self._scripts[work.program].code.work_precedes(work.answer["lines"]):
+            return False
         after: float = end - work.answer["time"]
         return after < max(A_WHILE, AFTERTHOUGHT * before)
 

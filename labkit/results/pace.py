@@ -32,13 +32,15 @@ def durations_of(facts: RunFacts) -> dict[float, dict[str, list[float]]]:
 def times_as_long(facts: RunFacts, worker: str, rival: str) -> float:
     """Return how many times as long a worker took as its rival for tasks of the same cost; 0 if there are none.
 
-    A program needn't go by the dots, so tasks of different costs say nothing about its speed.
+    A program needn't go by the dots, so tasks of different costs say nothing about its speed. Nor does a rival that
+    returned immediately, because it may not have done the work.
     """
-    ratios = [
-        median(by_worker[worker]) / max(median(by_worker[rival]), MIN_SECONDS)
-        for by_worker in facts.once(durations_of).values()
-        if worker in by_worker and rival in by_worker and median(by_worker[worker]) > 2 * NOISE
-    ]
+    ratios = []
+    for by_worker in facts.once(durations_of).values():
+        own = median(by_worker.get(worker, [0.0]))
+        other = median(by_worker.get(rival, [0.0]))
+        if own > 2 * NOISE and other >= MIN_SECONDS:
+            ratios.append(own / other)
     return median(ratios) if ratios else 0.0
 
 

@@ -32,6 +32,9 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | 
     """Return why ``worse`` lost on this measure, or None if no single cause stands out."""
     if not all(result.facts.waits_are_known and result.facts.attempts for result in (better, worse)):
         return None
+    # Two programs may differ in how fast they work, rather than in which tasks they got.
+    if better.facts.conditions.command != worse.facts.conditions.command:
+        return None
     if better.facts.scaling or worse.facts.scaling:
         return scaling_causes.of_difference(measure, better, worse)
     if cause := routing_causes.of_difference(measure, better, worse):

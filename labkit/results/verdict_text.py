@@ -260,6 +260,6 @@ def _cost(verdict: Verdict) -> str:
 
 def _cost_and_time(result: Result, other: Result, measure: Measure) -> str:
     return (
-        f"{WORKER_SECONDS.clause(result)} and {measure.clause(result)}, versus {WORKER_SECONDS.text(other)} and"
-        f" {measure.text(other)} with {quoted(other.name)}"
+        f"{WORKER_SECONDS.clause(result)} and {measure.clause(result)}, versus {WORKER_SECONDS.text(other)}"
+        f" worker-seconds and {measure.text(other)} with {quoted(other.name)}"
     )

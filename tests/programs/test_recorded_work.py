@@ -292,6 +292,23 @@ def test_an_ack_is_only_early_if_real_work_follows_it(lab, start, rest, is_early
     assert (delivery.status, delivery.acked_early) == ("finished", is_early)
 
 
+def test_work_on_the_same_line_as_the_ack_is_not_taken_for_work_after_it(lab, start):
+    start({"BODY": f"process(body); {ACK}\n    log.fileno()", "time.sleep(0.02)": "time.sleep(0.4)"}, ["Ada"])
+    publish(lab, ["send"] * 3)
+    deliveries = lab.finish(timeout=PATIENCE).ledger.deliveries()
+    assert [(delivery.status, delivery.acked_early) for delivery in deliveries] == [("finished", False)] * 3
+
+
+def test_an_ack_that_raises_after_auto_ack_does_not_undo_the_work(lab, start):
+    body = f"process(body); {ACK}"
+    start({"BODY": body, "time.sleep(0.02)": "time.sleep(0.1)", **AUTO_ACK, **BLOCKING}, ["Ada"])
+    publish(lab, ["send"] * 5)
+    run = lab.finish(timeout=PATIENCE)
+    assert [closure.code for closure in run.ledger.closures()] == [406]
+    assert recorded(run.ledger, "Ada") == logged("Ada")
+    assert run.counts.done == len(logged("Ada")) // 2
+
+
 def test_a_second_subscription_and_a_closed_channel_are_pointed_out(lab, start):
     subscribe = 'channel.basic_consume("tasks", work)\n'
     gate = "while not os.path.exists('go'):\n        time.sleep(0.01)"

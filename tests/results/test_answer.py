@@ -104,7 +104,9 @@ def test_the_best_scaler_is_contrasted_with_the_best_fixed_team():
     small, large, quick, slow = took(8.0, 2.0, 4.0, 6.0)
     comparison = Comparison((small, large, scaled(slow), scaled(quick)))
     assert [result.name for result in comparison.verdict.scaler_and_fixed_team] == ["c", "b"]
-    assert "had a 95th-percentile wait of 2.0 s, versus 6 and 1.0 s with “b”." in comparison.text
+    assert (
+        "had a 95th-percentile wait of 2.0 s, versus 6 worker-seconds and 1.0 s with “b”." in comparison.text
+    )
     assert "Worker-seconds" in str(comparison) and "p95 wait" in str(comparison)
     assert Comparison((scaled(slow), scaled(quick))).verdict.scaler_and_fixed_team is None
 

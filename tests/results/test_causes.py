@@ -529,3 +529,10 @@ def test_a_wait_counts_in_the_workload_s_own_time(speed_up, expected):
 def test_a_tie_still_says_what_a_new_worker_did():
     assert timing_causes.of_tie([joined("a", 1, 3), joined("b", 1, 2)]) == kinds.NewcomerInEachRun(2, 3)
     assert timing_causes.of_tie([joined("a", 6, 0), simulated("b", workload(1.0), 2)]) is None
+
+
+def test_dispatch_is_not_blamed_if_the_two_runs_had_different_programs():
+    tasks = workload(4, 1, 4, 1)
+    worse = pinned("old", tasks, "ABAB", about={"command": "python v1.py"})
+    assert cause(worse, pinned("same", tasks, "ABBA", about={"command": "python v1.py"})) is not None
+    assert cause(worse, pinned("new", tasks, "ABBA", about={"command": "python v2.py"})) is None

@@ -230,3 +230,9 @@ WORDS = {
 @pytest.mark.parametrize("finding", WORDS, ids=lambda finding: type(finding).__name__)
 def test_the_words(finding):
     assert finding.text() == WORDS[finding]
+
+
+def test_a_common_limit_is_not_offered_as_the_reason_why_a_worker_got_nothing():
+    assert dispatched(pair(1, 1), "2 Ada to 1, 3 Ada ack 1", 1, joined={"Ada": 0.1, "Ben": 0.2}) == [
+        shares(1, 0)
+    ]

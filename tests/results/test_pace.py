@@ -44,7 +44,8 @@ def test_a_callback_that_returned_immediately_did_no_work():
         ([("Ada", 1, 6), ("Ben", 1, 2), ("Ada", 2, 10), ("Ben", 2, 2), ("Ada", 3, 50)], 4),
         ([("Ada", 1, 6), ("Ben", 2, 2)], 0),
         ([("Ada", 1, 0.1), ("Ben", 1, 0.02)], 0),
-        ([("Ada", 1, 0.11), ("Ben", 1, 0.001)], 11),
+        ([("Ben", 1, 0.01), ("Ada", 1, 0.11)], 11),
+        ([("Ben", 1, 0.009), ("Ada", 1, 0.11)], 0),
     ],
 )
 def test_only_tasks_of_the_same_cost_that_outlast_the_noise_show_a_workers_speed(attempts, factor):

@@ -281,7 +281,7 @@ def harmless_exit(truth, who):
 # What was left.
 
 
-@claim(r"WHO still held (\d+) messages? at the end, because [a-z ]+")
+@claim(r"WHO still held (?:a total of )?(\d+) messages? at the end, because [a-z ]+")
 def missing_acks(truth, who, count):
     same_pairs(truth.held(), count, who)
 

@@ -311,9 +311,11 @@ class Probe:
             self._note_late_answer(channel, tag, multiple)
         for thread, call in self._calls.copy().items():
             is_covered = tag == call.tag or (multiple and not 0 < tag < call.tag)
-            if call.channel is channel and tag == call.tag and call.auto_ack:
+            # RabbitMQ refuses such an answer, but it still shows where the callback's work ends.
+            is_needless = call.channel is channel and tag == call.tag and call.auto_ack
+            if is_needless:
                 self._report("answer after auto-ack", call=method)
-            if call.channel is not channel or not is_covered or call.is_answered:
+            elif call.channel is not channel or not is_covered or call.is_answered:
                 continue
             call.is_answered = True
             if thread == threading.get_ident():
@@ -326,7 +328,7 @@ class Probe:
                     lines=_script_lines(sys._getframe()),
                     published=call.has_published,
                 )
-            else:
+            elif not is_needless:
                 self._report("late answer")
 
     def _report_positions(self) -> None:

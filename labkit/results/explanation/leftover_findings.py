@@ -26,8 +26,11 @@ class StillHeld(Finding):
     messages: int
 
     def text(self) -> str:
+        messages = plural(self.messages, "message")
+        if len(self.workers) > 1:
+            messages = f"a total of {messages}"
         return (
-            f"{names(self.workers)} still held {plural(self.messages, 'message')} at the end, because RabbitMQ keeps"
+            f"{names(self.workers)} still held {messages} at the end, because RabbitMQ keeps"
             " waiting for an ack until the worker disconnects or any applicable consumer timeout expires"
         )
 

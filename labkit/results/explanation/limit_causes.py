@@ -48,7 +48,8 @@ def compared_limits(facts: RunFacts) -> Iterator[Finding]:
     unlimited = tuple(worker for worker, window in windows.items() if window.capacity == inf)
     if limited and unlimited:
         yield MixedLimits(limited, unlimited)
-    elif sharing.common_prefetch:
+    # A limit that they all had can't be why one of them got nothing.
+    elif sharing.common_prefetch and all(sharing.received[worker] for worker in limited):
         yield Capacity(limited, windows[limited[0]], is_everyone=True)
 
 
