@@ -272,7 +272,7 @@ def _highest_load(loads: RunLoads) -> str:
         return f"The API can't see the load of {_names(loads.run, loads.automatic)}, because of auto_ack"
     peak = peak_load(loads)
     if peak.at_least and not series.worker_peak:
-        return "No task was held long enough for the API to show it"
+        return "None of the API's samples shows a load on a worker"
     if not peak.at_least or len(series.workers) > 1:
         return loads_peaks.of_workers(peak, is_whole=bool(series.queues))
     (worker,) = map(called, series.workers)

@@ -69,6 +69,15 @@ def gain_of(verdict: Verdict, trade_off: TradeOff) -> Lead:
     return Lead(gain, leader, rival)
 
 
+def compromise(verdict: Verdict, trade_off: TradeOff) -> Result | None:
+    """Return the best other result that gains on the trade-off's rival without paying its price, or None."""
+    _, rival, gain, cost = trade_off
+    bargains = [
+        result for result in verdict.complete if gain.beats(result, rival) and not cost.beats(rival, result)
+    ]
+    return min(bargains, key=gain.value, default=None)
+
+
 def large_gap(verdict: Verdict) -> Lead | None:
     """Return the gap between the best and the worst result on a measure, if a title mustn't hide it."""
     if verdict.incomplete or verdict.doubt or not verdict.complete:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from labkit.base.words import listed, plural
 from labkit.results import failure_causes, scaling_causes, timing_causes
-from labkit.results.answer import Answer, Lead, answer_of, close_rivals, gain_of
+from labkit.results.answer import Answer, Lead, answer_of, close_rivals, compromise, gain_of
 from labkit.results.chance import is_random, may_be_chance
 from labkit.results.circumstances import about_text, label_caveats, names
 from labkit.results.doubts import Doubt, time_without_broker
@@ -177,6 +177,8 @@ def _trade_off(verdict: Verdict, trade_off: TradeOff, lead: Lead) -> Iterator[Se
         drawback += f" with {quoted(rival.name)}"
         if gain is not DUPLICATES:
             conclusion += f": {quoted(rival.name)} {gain.clause(rival)}"
+    if gain is not DUPLICATES and (other := compromise(verdict, trade_off)):
+        conclusion = f"{TRADE_OFF}: {quoted(other.name)} {gain.clause(other)} and {cost.clause(other)}"
     caveat = MAY_BE_CHANCE if close_rivals(verdict) else ""
     finding = f"{quoted(leader.name)} {advantage}, but {drawback}"
     if lead.measure is not gain:

@@ -3,13 +3,13 @@
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import scripted, simulated, took, workload
+from support.simulated_runs import scripted, short_behind_long, simulated, took, workload
 
 from labkit import charts
 from labkit.charts.comparison_columns import columns_of
 from labkit.ledger import Kind
 from labkit.results import Comparison, Result
-from labkit.results.answer import answer_of, fragile_lead, large_gap
+from labkit.results.answer import answer_of, compromise, fragile_lead, large_gap
 from labkit.results.measures import LONGEST_WAIT, TOTAL_TIME, WAIT_95
 from labkit.results.scaling import Scaling
 from labkit.results.verdict import Standing
@@ -146,3 +146,12 @@ def test_losses_are_unknown_for_tasks_that_were_only_handed_over():
     unseen = scripted("a", FOUR[:1], [], [(0, Kind.HANDED_OVER, 1, None)])
     lost = next(row for row in Comparison((unseen,)).rows if row.heading == "Lost")
     assert (lost.texts, lost.values) == (("unknown",), (None,))
+
+
+def test_a_trade_off_names_a_strategy_that_has_part_of_the_gain_at_no_cost():
+    prefetch, priority, reserved = short_behind_long()
+    verdict = Comparison((prefetch, priority, reserved)).verdict
+    assert (verdict.trade_off.leader, verdict.trade_off.rival) == (reserved, prefetch)
+    assert compromise(verdict, verdict.trade_off) is priority
+    verdict = Comparison((prefetch, replace(prefetch, name="again"), reserved)).verdict
+    assert compromise(verdict, verdict.trade_off) is None

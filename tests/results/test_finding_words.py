@@ -161,13 +161,13 @@ WORDS = {
     removal.Removed(Removal.REFUSED, ONE): "RabbitMQ didn't accept task 1 from the producer",
     removal.Removed(Removal.UNKNOWN, ONE): "The lab can't tell why task 1 left the queue",
     removal.OverDeliveryLimit(ONE, 2, 1, Outcome.LOST): (
-        "Task 1 went back to the queue twice, exceeding the delivery limit of 1, so RabbitMQ discarded it"
+        "Task 1 was delivered twice, exceeding the delivery limit of 1, so RabbitMQ discarded it"
     ),
     removal.OverDeliveryLimit(ONE, 1, 0, Outcome.UNKNOWN): (
-        "Task 1 went back to the queue once, exceeding the delivery limit of 0, so RabbitMQ removed it"
+        "Task 1 was delivered once, exceeding the delivery limit of 0, so RabbitMQ removed it"
     ),
     removal.OverDeliveryLimit(TWO, 21, 20, Outcome.DEAD_LETTERED, True, True): (
-        "Tasks 1 and 2 were rejected and went back to the queue 21 times each, exceeding the default delivery limit"
+        "Tasks 1 and 2 were rejected 21 times each, exceeding the default delivery limit"
         " of 20, so RabbitMQ dead-lettered them"
     ),
     removal.DroppedByQueue(ONE, ("max-length",)): (

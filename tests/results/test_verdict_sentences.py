@@ -176,9 +176,12 @@ def test_a_trade_off_gives_its_gain_against_the_baseline():
     text = findings(prefetch, priority, reserved)
     assert text.startswith(
         "“reserved workers” cut the median wait for short tasks from 1.6 s with “prefetch 1” to 0 s, but took 4.0 s"
-        " overall instead of 3.3 s. That's a trade-off. With “prefetch 1”, task 42"
+        " overall instead of 3.3 s. That's a trade-off: “priority queue” had a median wait of 0.53 s for short tasks"
+        " and took 3.3 s. With “prefetch 1”, task 42"
     )
-    assert text.endswith("however, the longest wait for long tasks was 3.0 s instead of 2.0 s.")
+    assert findings(prefetch, reserved).endswith(
+        "however, the longest wait for long tasks was 3.0 s instead of 2.0 s."
+    )
     alone = simulated("alone", prefetch.facts.tasks, 1)
     assert findings(alone, prefetch, priority, reserved).startswith(
         "“reserved workers” cut the median wait for short tasks from 11.1 s with “alone” to 0 s, but took 4.0 s overall"

@@ -174,9 +174,7 @@ def given_up(truth, tasks, who):
     same_pairs(truth.log["dead-lettered"], tasks, who)
 
 
-@claim(
-    r"TASKS (WORD rejected and )?went back to the queue COUNT[a-z ]*, exceeding [a-z ]+ (\d+), so RabbitMQ (\S+) WORD"
-)
+@claim(r"TASKS WORD (?:delivered|(rejected)) COUNT[a-z ]*, exceeding [a-z ]+ (\d+), so RabbitMQ (\S+) WORD")
 def delivery_limit(truth, tasks, rejected, count, limit, verb):
     same_pairs(truth.log["limit"], tasks)
     assert {truth.returns[task] for task, _ in truth.log["limit"]} == {number(count)}

@@ -209,6 +209,8 @@ TITLES = {
     r"(.* received .*)": _are_totals,
     # These make no claim about the workers.
     r"The backlog stayed in the queue, which held at least \d+ tasks": lambda record: True,
-    r"No task was held long enough .*|RabbitMQ (?:never )?reported .*": lambda record: True,
+    r"None of the API's samples shows a load on a worker|RabbitMQ (?:never )?reported .*": lambda record: (
+        True
+    ),
     r"The API's counters are incomplete .*|There is no load data to show": lambda record: True,
 }

@@ -15,7 +15,7 @@ _UNUSED = {
         "had no effect on the consumers that {who} already had, because `basic_qos` was called after `basic_consume`"
     ),
     "erasing": "only removed the channel-wide limit of {who}, because `basic_qos` was called after `basic_consume`",
-    "elsewhere": "had no effect for {who}, because there was no `basic_consume` on its channel",
+    "elsewhere": "had no effect for {who}, because there was no `basic_consume` on the same channel",
     "replaced": "had no effect for {who}, because another `basic_qos` replaced it before any consumer used it",
     "quorum": "had no effect for {who}, because quorum queues don't support a channel-wide limit",
 }

@@ -71,7 +71,7 @@ class Removed(Finding):
 
 @dataclass(frozen=True)
 class OverDeliveryLimit(Finding):
-    """Each of these tasks went back to a quorum queue ``returns`` times, which is more than its ``limit``."""
+    """Each of these tasks was rejected or abandoned ``returns`` times, which is more than its ``limit``."""
 
     tasks: TaskWords
     returns: int
@@ -82,9 +82,7 @@ class OverDeliveryLimit(Finding):
 
     def text(self) -> str:
         tasks = self.tasks
-        how = "went back to the queue"
-        if self.always_rejected:
-            how = f"{tasks.was} rejected and {how}"
+        how = f"{tasks.was} {'rejected' if self.always_rejected else 'delivered'}"
         which = "default delivery limit" if self.is_default else "delivery limit"
         return (
             f"{tasks.subject} {how} {times(self.returns)}{tasks.choose('', ' each')}, exceeding the {which} of"
