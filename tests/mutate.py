@@ -198,7 +198,8 @@ class FastTests:
 class MutationRun:
     """A pytest plugin that runs the collected tests once for each mutant."""
 
-    def __init__(self, mutants):
+    def __init__(self, mutants, test_paths):
+        self.test_paths = test_paths
         self.mutants = mutants
         self.paths = list(mutants)
         self.caught = 0
@@ -237,7 +238,7 @@ class MutationRun:
 
         # Otherwise, a test that can't run twice in one process would seem to catch every mutant.
         unchanged = Mutant(self.paths[0], 0, self.paths[0].read_text("utf-8"), None)
-        if in_fork(self.run_after_import, unchanged, [TESTS]):
+        if in_fork(self.run_after_import, unchanged, self.test_paths):
             pytest.exit("The tests fail without any mutant when the package is imported again.")
 
     def observe_tests(self):
@@ -295,7 +296,7 @@ class MutationRun:
         total = 0
         for mutant in self.mutants[path]:
             if mutant.function is None or mutant.function in self.called_on_import:
-                failure = in_fork(self.run_after_import, mutant, files or [TESTS], cpu_seconds=limit)
+                failure = in_fork(self.run_after_import, mutant, files or self.test_paths, cpu_seconds=limit)
             else:
                 names = [name for name in order if mutant.function in self.calls[name]]
                 failure = names and in_fork(self.run_with_function, mutant, names, cpu_seconds=limit)
@@ -322,13 +323,18 @@ def main():
     parser.add_argument("modules", nargs="*", help="modules of labkit/results, such as tables (default: all)")
     parser.add_argument("--sample", type=int, help="try only this many mutants, chosen at random")
     parser.add_argument("--seed", type=int, default=0, help="the seed of the sample (default: 0)")
+    parser.add_argument(
+        "--tests", nargs="+", default=[TESTS], help="run only these test files, which is faster"
+    )
     options = parser.parse_args()
     names = options.modules or list(modules)
     if unknown := [name for name in names if name not in modules]:
         parser.error(f"There is no module {unknown[0]!r}. Use one of these: {', '.join(modules)}.")
     sys.path.insert(0, str(ROOT))
-    run = MutationRun(mutants_of([modules[name] for name in names], options.sample, options.seed))
-    if status := pytest.main([*PYTEST_OPTIONS, "-s", str(TESTS)], [FastTests(), run]):
+    run = MutationRun(
+        mutants_of([modules[name] for name in names], options.sample, options.seed), options.tests
+    )
+    if status := pytest.main([*PYTEST_OPTIONS, "-s", *map(str, options.tests)], [FastTests(), run]):
         return status
     print(score("total", run.caught, run.total))
     return int(run.caught < GOAL * run.total)
