@@ -113,6 +113,19 @@ def test_several_strategies_can_win_by_keeping_the_order():
     ]
 
 
+def test_winners_with_different_counts_are_each_given_with_their_own():
+    tasks = workload(*[{"cost": 1.0, "key": "account"}] * 21)
+
+    def overtaken(name, count):
+        spans = [(0, 3)] * count + [(0, 2.99)] * (21 - count)
+        return timed(name, *spans, tasks=tasks, focus="order")
+
+    assert texts(overtaken("x", 20), overtaken("a", 1), overtaken("b", 2)) == [
+        "“a” finished 1 task out of order and “b” finished 2 tasks out of order, while “x” finished 20 tasks out of"
+        " order"
+    ]
+
+
 def test_the_price_of_a_win_names_its_rival_if_the_headline_has_two():
     baseline = by_class("x", 2, 8, long_wait=1)
     winner = by_class("a", 0, 8, long_wait=4)
@@ -246,10 +259,16 @@ def test_a_trade_off_between_tie_breakers_leads_if_the_baseline_lost_on_nothing_
 
 
 def test_a_cost_that_dwarfs_the_gain_turns_the_trade_off_around():
-    rival = by_class("a", 0, 20)
-    leader = by_class("b", 1, 10)
+    rival = by_class("a", 1, 20)
+    leader = by_class("b", 2, 10)
     verdict = Verdict([rival, leader])
     assert verdict.trade_off == TradeOff(leader, rival, TOTAL_TIME, verdict.measures[0])
+
+
+def test_no_amount_of_time_dwarfs_a_count():
+    leader = ordered("a", 2, 4, 60)
+    rival = ordered("x", 2, 1, 3)
+    assert Verdict([rival, leader]).trade_off == TradeOff(leader, rival, OUT_OF_ORDER, TOTAL_TIME)
 
 
 def test_the_rival_in_a_trade_off_is_the_baseline_or_else_the_best_of_the_fastest():
@@ -365,6 +384,11 @@ def test_a_large_gap_is_between_the_extremes_of_a_time_and_needs_complete_runs()
     assert large_gap(Verdict([middle, slow, fast])) == Lead(TOTAL_TIME, fast, slow)
     assert large_gap(Verdict([replace(middle, done=5), slow, fast])) is None
     assert large_gap(Verdict([replace(result, settings={"prefetch": 1}) for result in (slow, fast)])) is None
+
+
+def test_without_a_winner_nobody_is_a_close_rival():
+    verdict = took(2.0, 2.4, about=RANDOM, settings={"prefetch": 1}).verdict
+    assert (verdict.doubt.reason, close_rivals(verdict)) == ("chance", [])
 
 
 def test_a_verdict_without_results_has_no_ranking():

@@ -6,11 +6,19 @@ import pytest
 from support.simulated_runs import fault, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
-from labkit.results import Result, circumstances, failure_causes, notes, scaling_causes, verdict_text
-from labkit.results.answer import fragile_lead
-from labkit.results.scaling import NO_PROGRESS, Reading, Scaling
+from labkit.results import (
+    Result,
+    circumstances,
+    failure_causes,
+    notes,
+    ranking_text,
+    scaling_causes,
+    verdict_text,
+)
+from labkit.results.answer import answer_of, fragile_lead
+from labkit.results.scaling import NO_PROGRESS, Reading, Scaling, Shift
 from labkit.results.verdict import Verdict
-from labkit.results.word_budget import Priority, Sentence
+from labkit.results.word_budget import Priority, Sentence, within_budget
 
 pytestmark = pytest.mark.quick
 
@@ -112,6 +120,12 @@ def test_a_list_of_names_is_only_counted_if_it_exceeds_twelve_words(words, count
     first, second = took(2.0, 2.0)
     results = [replace(first, name=" ".join("a" * words)), second][:count]
     assert circumstances.names(results).startswith("“a a a") is is_listed
+
+
+def test_up_to_four_strategies_are_named():
+    results = took(*[2.0] * 5).results
+    assert circumstances.names(results[:4]) == "“a”, “b”, “c” and “d”"
+    assert circumstances.names(results) == "5 strategies"
 
 
 # Missing tasks
@@ -357,6 +371,26 @@ def test_only_a_scaler_can_replace_a_worker_that_is_gone(what, is_mentioned):
     assert remark not in warnings(scaled(fixed), scaled(fixed))
 
 
+def test_a_scaler_s_mistake_explains_its_defeat_but_is_left_out_of_a_crowded_verdict():
+    shifts = (Shift("Ada", 0), Shift("Ben", 0, 0.5, 0.5, was_killed=True))
+    attempts = [(1, "Ada", 0, 0, 1), (2, "Ben", 0, 0, 0.5, ()), (2, "Ada", 1, 1, 2)]
+    events = [(0.5, Kind.CRASHED, None, "Ben")]
+    loser = scripted("a", SIX[:2], attempts, events, scaling=Scaling(0.0, (), shifts).to_about())
+    results = team("b", 2, SIX[:2]), loser
+    verdict = Verdict(results)
+    mistake = scaling_causes.of_scaling(loser).text()
+    assert ranking_text.cause(verdict, answer_of(verdict).lead) == Sentence(mistake, Priority.CAUSE)
+    assert mistake not in essentials(*results)
+
+
+def test_a_single_duplicate_is_no_matter_of_timing_if_the_strategies_acknowledge_differently():
+    crashed = with_about(team("a", 3), faults=[fault("crash", "worker-1")])
+    automatic = with_about(crashed, strategy={"ack": "auto"})
+    assert [sentence.priority for sentence in warnings(automatic, replace(crashed, done_twice=1))] == [
+        Priority.CONTEXT
+    ]
+
+
 def test_a_scaler_that_had_no_counts_is_always_mentioned_unless_an_outage_explains_it():
     readings = (Reading(0.0, None, None, 1), Reading(5.5, 1, 0, 1))
     blind = scaled(team("a", 1), readings=readings)
@@ -473,6 +507,20 @@ def test_what_a_crowded_verdict_leaves_out_is_among_its_notes():
         "Watch out!",
     ]
     assert "They took turns." not in verdict_text.notes(Verdict(verdict.results[:1]))
+
+
+@pytest.mark.parametrize(
+    ("kept", "dropped"),
+    [
+        (Priority.NOTE, Priority.EVIDENCE),
+        (Priority.EVIDENCE, Priority.PRICE),
+        (Priority.PRICE, Priority.CAUSE),
+        (Priority.CAUSE, Priority.CONTEXT),
+    ],
+)
+def test_the_last_room_goes_to_the_more_important_sentence(kept, dropped):
+    answer = Sentence(" ".join(["word"] * 79))
+    assert within_budget([answer, Sentence("Dropped", dropped), Sentence("Kept", kept)])[1:] == ["Kept."]
 
 
 def test_several_long_caveats_give_way_to_a_summary_and_the_first_caveat():
