@@ -10,6 +10,7 @@ from labkit.results.measures import (
     BURST_TIME,
     DROPPED,
     DUPLICATES,
+    FINISH_95,
     FINISH_MEAN,
     FINISH_TIE_BREAKERS,
     LONGEST_WAIT,
@@ -19,6 +20,7 @@ from labkit.results.measures import (
     TOTAL_TIME,
     WAIT_95,
     WORKER_SECONDS,
+    group_measure,
     largest_cost,
     measures_of,
     task_measure,
@@ -146,6 +148,10 @@ def test_a_tie_breaker_never_counts_overhead_against_a_strategy(measure):
     assert measure.bounds(one_task(10, 1)) == (10, 11)
 
 
+def test_a_hiccup_in_a_delivery_does_not_count_toward_the_longest_wait():
+    assert LONGEST_WAIT.bounds(simulated("a", workload(10), 1, speeds=[1], fetch=1)) == (0, 1)
+
+
 @pytest.mark.parametrize(("planned", "beats"), [(21, False), (21.1, True)])
 def test_a_winners_worst_case_must_beat_the_losers_best_case(planned, beats):
     fast = one_task(18, 2, busy=True)
@@ -258,3 +264,29 @@ def test_the_largest_cost_may_be_a_percentile_that_the_longest_wait_hides():
     rival = timed(*[(0, 10)] * 19, (9, 10))
     result = timed(*[(0, 10)] * 18, (8, 10), (9, 10))
     assert largest_cost(result, rival, []).heading == "p95 wait"
+
+
+@pytest.mark.parametrize(
+    ("quantity", "measures"),
+    [
+        ("total", [TOTAL_TIME, THROUGHPUT]),
+        ("burst", [BURST_TIME]),
+        ("wait", [WAIT_95, LONGEST_WAIT]),
+        ("finish", [FINISH_MEAN, FINISH_95, *FINISH_TIE_BREAKERS]),
+        ("count", [OUT_OF_ORDER, DUPLICATES, DROPPED]),
+    ],
+)
+def test_a_measure_tells_charts_and_causes_what_it_times(quantity, measures):
+    assert {measure.quantity for measure in measures} == {quantity}
+
+
+@pytest.mark.parametrize(("command", "quantity"), [("", "wait"), ("worker.py", "finish")])
+def test_a_commands_group_is_judged_by_its_times_to_finish(command, quantity):
+    results = [timed((1, 2), (5, 7), classes="xy", command=command)]
+    group = class_groups(results)[0]
+    measure = group_measure("median", results, group)
+    assert (measure.quantity, measure.group) == (quantity, group)
+
+
+def test_nothing_breaks_a_tie_if_an_outage_was_scheduled_even_if_it_came_too_late():
+    assert tie_breakers_of([one_task(1, scheduled_faults=["kill broker"])]) == []
