@@ -238,3 +238,8 @@ def test_a_worker_that_holds_several_tasks_has_times_to_finish_but_no_waits():
     comparison = compared(scripted("a", workload(1, 1), attempts, modes={"Ada": "foreign"}))
     assert cells(comparison, "Median wait") == [("–", None)]
     assert cells(comparison, "Average time to finish") == [("3.0 s", 3)]
+
+
+def test_a_fixed_teams_summary_has_no_rows_for_a_scaler():
+    tasks = workload(1, 1)
+    assert "Peak workers" not in picked(compared(simulated("a", tasks, 1), simulated("b", tasks, 2)))
