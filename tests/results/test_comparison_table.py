@@ -129,7 +129,7 @@ def test_every_row_of_the_table_has_its_number_and_its_meaning():
 
 
 def test_the_meanings_are_those_in_the_manual():
-    manual = " ".join((ROOT / "docs" / "reference" / "results.md").read_text("utf-8").lower().split())
+    manual = " ".join((ROOT / "docs" / "reference" / "results.md").read_text("utf-8").split())
     burst = workload(1.0, 1.0, {"cost": 1.0, "delay": 20.0}, 1.0)
     handed_over = scripted("a", workload(1.0), [], [(0, Kind.HANDED_OVER, 1, None)])
     comparisons = [simulated_runs.crash(), simulated_runs.order(), Comparison((handed_over,))]
@@ -139,7 +139,7 @@ def test_the_meanings_are_those_in_the_manual():
     }
     assert meanings.keys() > {"Stranded", "Unknown", "Out of order", "Time per burst", "Over the ideal"}
     for heading, meaning in meanings.items():
-        assert f"| {heading} | {meaning}.".lower() in manual
+        assert f"| {heading} | {meaning[0].upper()}{meaning[1:]}." in manual
 
 
 @pytest.mark.parametrize(
