@@ -1,7 +1,10 @@
 """The facts that come straight from the model's replay are those that its record would give."""
 
+import pickle
 from dataclasses import astuple
+from operator import attrgetter
 
+import numpy as np
 import pandas as pd
 import pytest
 
@@ -11,6 +14,7 @@ from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.results.facts import RunFacts
 from labkit.results.run import Run
+from labkit.results.simulated import Replayed
 
 SHORTCUTS = (
     *("counts", "tasks", "workers", "start", "first_task", "head_start", "downtime", "redelivered", "faults"),
@@ -26,6 +30,7 @@ def test_the_facts_of_a_replay_equal_those_of_its_record(seed):
     recorded = RunFacts(fast.ledger, result.run.about)
     for name in SHORTCUTS:
         assert getattr(fast, name) == getattr(recorded, name), name
+    assert {setup.kind for setup in result.run.team} == {"simulated"}
     for name in ("arrivals", "busy_seconds"):
         assert getattr(fast, name) == pytest.approx(getattr(recorded, name)), name
     for name in ("ready", "started", "finished", "total", "bursts"):
@@ -66,3 +71,24 @@ def test_the_record_of_a_replay_has_each_ack_where_the_strategy_sends_it(setting
     events = list(result.run.ledger.events())
     assert [event.kind for event in events] == [Kind.CONNECTED, Kind.PUBLISHED, Kind.DELIVERED, *steps]
     assert (events[0].time, events[0].worker) == (0, "worker-1")
+
+
+def test_a_faster_replay_has_shorter_times_and_the_same_workers():
+    replay = Replayed(np.array([3.0]), np.array([6.0]), np.array([9.0]), np.array([4]))
+    assert [column.tolist() for column in astuple(replay.faster(3))] == [[1], [2], [3], [4]]
+
+
+def test_a_replay_finds_the_tasks_of_each_group_and_survives_pickling():
+    workload = tasks.workload([tasks.timed(2, key=key) for key in "aba"])
+    (result,) = simulate(["prefetch"], workload, workers=1, overhead=0, seconds_per_dot=1)
+    run = pickle.loads(pickle.dumps(result.run))
+    waits = [run.facts.waits_of_group(attrgetter("key"), frozenset(key)) for key in "ab"]
+    assert [(group.count, group.longest) for group in waits] == [(2, 4), (1, 2)]
+    assert run.facts.workload.seconds.tolist() == [2, 2, 2]
+    assert (run.name, run.loads.samples) == (result.name, [])
+
+
+def test_the_overlapping_attempts_of_a_pool_get_lanes_of_their_own():
+    (result,) = simulate([Strategy(prefetch=2, concurrency=2)], [3, 1, 1], workers=1, overhead=0)
+    long, *short = sorted(result.facts.attempts, key=lambda attempt: attempt.started - attempt.ended)
+    assert [attempt.lane for attempt in short] == [1 - long.lane] * 2

@@ -5,8 +5,10 @@ from support.simulated_runs import scripted, workload
 from support.tapped_runs import ledger as tapped
 
 from labkit.ledger import Kind
+from labkit.results import cost
 from labkit.results.cost import interruptions
 from labkit.results.facts import RunFacts
+from labkit.results.scaling import Scaling, Shift
 
 pytestmark = pytest.mark.quick
 
@@ -81,3 +83,65 @@ def test_each_exit_of_a_program_cuts_short_only_the_task_that_it_held_then():
     )
     attempts = interruptions(RunFacts(ledger, {}))
     assert [(attempt.task_id, attempt.ended) for attempt in attempts] == [("message#1", 2), ("message#3", 5)]
+
+
+def test_a_program_is_judged_by_its_own_last_answer_before_each_exit():
+    ledger = tapped(
+        (0, "pool", "on", "foreign 2"),
+        (1, "pool", "to", 1),
+        (1, "pool", "to", 2),
+        (2, "pool", "ack", 1),
+        (2, "pool", "stop"),
+        (3, "pool", "on", "foreign 2"),
+        (4, "pool", "to", 3),
+        (4.125, "pool", "stop"),
+        (5, "pool", "on", "foreign 2"),
+        (5, "pool", "to", 4),
+        (5, "pool", "to", 5),
+        (5, "pool", "to", 6),
+        (6, "pool", "crash"),
+        published=6,
+    )
+    attempts = interruptions(RunFacts(ledger, {"slots": {"pool": 2}}))
+    assert [attempt.task_id for attempt in attempts] == ["message#4", "message#5"]
+
+
+def test_only_the_interruptions_of_workers_that_the_scaler_dismissed_are_its_doing():
+    attempts = [(1, "Ada", 0, 0, 4, ()), (2, "Ben", 0, 1, 3, ())]
+    exits = [(4, Kind.CRASHED, None, "Ada"), (3, Kind.STOPPED, None, "Ben")]
+    scaling = Scaling(0.0, (), (Shift("Ada", 0.0, left=4.0), Shift("Ben", 0.0, 2.0, 3.0))).to_about()
+    scaled = scripted("scaled", workload(5, 5), attempts, exits, scaling=scaling).facts
+    assert [attempt.worker for attempt in interruptions(scaled)] == ["Ben", "Ada"]
+    assert [attempt.worker for attempt in cost.scaler_interruptions(scaled)] == ["Ben"]
+    assert cost.scaler_interruptions(scripted("fixed", workload(5, 5), attempts, exits).facts) == []
+
+
+@pytest.mark.parametrize(("ending", "end"), [([Kind.FAILED, Kind.REQUEUED], 5), ([], 2)])
+def test_an_unfinished_run_lasts_until_the_last_attempt_that_ended(ending, end):
+    attempts = [(1, "Ada", 0, 0, 2), (2, "Ada", 3, 3, 5, ending)]
+    assert cost.end_of_run(scripted("a", workload(1, 1), attempts).facts) == end
+
+
+def test_a_task_that_a_program_still_holds_does_not_prolong_the_run():
+    steps = [(0, "Ada", "to", 1), (1, "Ada", "ack", 1), (3, "Ada", "to", 2)]
+    assert cost.end_of_run(RunFacts(tapped((0, "Ada", "on", "foreign 1"), *steps, published=2), {})) == 1
+
+
+def test_a_worker_runs_from_each_start_until_its_exit_but_only_during_the_run():
+    events = [
+        (2, Kind.DISCONNECTED, None, "Ben"),
+        (3, Kind.CONNECTED, None, "Ben"),
+        (4, Kind.CRASHED, None, "Ben"),
+        (4, Kind.CONNECTED, None, "Ben"),
+        (6, Kind.STOPPED, None, "Ben"),
+    ]
+    tasks = workload({"cost": 8, "delay": 1})
+    facts = scripted("a", tasks, [(1, "Ada", 1, 1, 9)], events, late={"Ben": 0, "Cy": 9}).facts
+    assert cost.running_periods(facts) == [("Ada", 0, 8), ("Ben", 0, 3), ("Ben", 3, 5)]
+    assert dict(cost.team_sizes(facts)) == {0: 2, 3: 2, 5: 1, 8: 0}
+    assert (cost.worker_seconds(facts), cost.peak_workers(facts)) == (13, 2)
+
+
+def test_a_run_without_workers_costs_nothing():
+    facts = RunFacts(tapped(published=1), {})
+    assert (cost.worker_seconds(facts), cost.peak_workers(facts)) == (0, 0)
