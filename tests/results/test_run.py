@@ -1,15 +1,19 @@
 """A run sums itself up in one line, and is the same run after it has been saved and loaded."""
 
+import copy
 import json
 
 import pytest
+from IPython.lib.pretty import pretty
 from support import tapped_runs
 from support.error_messages import explains
+from support.markup import parse, text_of
 
 from labkit.errors import SavedRunError
 from labkit.ledger import Kind, Ledger
-from labkit.loads import Load, Loads
-from labkit.results.run import Run
+from labkit.ledger.events import WHICH_UNKNOWN
+from labkit.loads import Load, Loads, Sample
+from labkit.results.run import Run, warning
 
 pytestmark = pytest.mark.quick
 
@@ -128,3 +132,58 @@ def test_the_facts_are_computed_once_and_again_only_after_the_run_has_changed():
 
     run.ledger.record(Kind.PUBLISHED, "message#2")
     assert run.facts is not second
+
+
+def test_a_copy_computes_its_own_facts():
+    run = run_of(*done(0, 1), published=1)
+    facts = run.facts
+    assert copy.copy(run).facts is not facts
+
+
+def test_a_terminal_explains_a_run_unless_it_is_part_of_a_list():
+    run = run_of(*done(0, 1), published=1)
+    line = "<Run 'emails': 1 of 1 task done; 1 worker, 1.0 s>"
+    assert pretty(run) == f"{line}\n{run.explain()}"
+    assert pretty([run]) == f"[{line}]"
+
+
+def test_a_notebook_shows_the_name_as_text():
+    run = Run("<emails>", Ledger())
+    assert text_of(next(parse(run._repr_html_()).iter("b"))) == "<emails>"
+
+
+def test_a_simulated_run_says_so_first():
+    run = run_of(*done(0, 1), published=1)
+    summary = run.summary()
+    explanation = run.explain()
+    run.about["simulated"] = True
+    assert run.summary() == f"Simulated: {summary}"
+    assert run.explain() == f"Simulated: {explanation}"
+
+
+def test_the_summary_admits_that_the_lab_could_only_count_the_missing_tasks():
+    run = run_of(published=2)
+    run.ledger.record(Kind.LOST, "message#1", note=WHICH_UNKNOWN)
+    assert run.facts.unidentified == 1
+    assert run.summary().startswith("0 of 2 tasks done")
+    assert run.summary().endswith(" (the lab can't tell which tasks are still waiting, only how many)")
+
+
+def test_counts_that_add_up_need_no_warning():
+    assert warning(run_of(*done(0, 1), published=1).counts) == ""
+
+
+@pytest.mark.parametrize(("origin", "expected"), [(None, 2), (0.5, 0.5)])
+def test_the_samples_count_from_the_first_task_unless_they_have_an_origin(origin, expected):
+    loads = Loads({"Ada": Load("Ada", 1, 1)}, [Sample(3.0, (), 0, 0)])
+    loads.origin = origin
+    assert Run("emails", tapped_runs.ledger((2, None, "publish", 1)), loads).loads.origin == expected
+
+
+def test_the_error_for_damaged_counts_names_the_file(tmp_path):
+    path = run_of(published=1).save(tmp_path / "damaged.jsonl")
+    first, *events = path.read_text().splitlines()
+    path.write_text("\n".join([json.dumps({**json.loads(first), "loads": 7}), *events]))
+    with pytest.raises(SavedRunError, match="damaged.jsonl: ") as error:
+        Run.load(path)
+    assert error.value.do == error.value.__cause__.do

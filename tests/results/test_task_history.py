@@ -7,8 +7,10 @@ from support.tapped_runs import ledger as foreign
 
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger, Outcome
+from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.results.run import Run
+from labkit.results.scaling import Scaling, Shift
 from labkit.results.task_history import Entry, task_histories, task_history
 
 pytestmark = pytest.mark.quick
@@ -126,6 +128,7 @@ def held_by_ada(*events, mode="manual"):
         (Kind.HANDED_OVER, "handed over to a client that the lab can't observe, so its outcome is unknown"),
         (Kind.DONE_ELSEWHERE, "acknowledged by a client that the lab did not observe"),
         (Kind.VANISHED, "removed from its queue without being delivered"),
+        (Kind.COPY_LEFT, "still in a queue, because it was published more than once"),
         (Kind.UNPUBLISHED, "never published"),
     ],
 )
@@ -148,6 +151,7 @@ def test_an_event_without_a_worker_says_what_happened_to_the_message(kind, line)
         (Kind.DUE, "its delay is over, so Ada moves it back to the task queue"),
         (Kind.RETRIED, "Ada republishes it for a retry, so it isn't done after all"),
         (Kind.IGNORED, "requeued, because the broker closed the channel before it read the acknowledgement"),
+        (Kind.ABANDONED, "Ada never finishes it"),
         (Kind.CRASHED, "Ada crashes; the task goes back to the queue"),
         (Kind.STOPPED, "Ada stops; the task goes back to the queue"),
         (Kind.DISCONNECTED, "Ada loses its connection; the task goes back to the queue"),
@@ -296,3 +300,38 @@ def test_a_channel_that_the_lab_closed_comes_before_the_requeue_that_it_caused(b
     _, *causes, requeue = task_history(ledger, "a").entries
     assert [(entry.at, entry.note, "the lab" in entry.what) for entry in causes] == [(2, "", True)] * by_lab
     assert requeue.note == "the broker closed the channel"
+
+
+def test_a_message_for_a_missing_queue_is_dropped_and_not_returned():
+    assert lines(told((Kind.RETURNED, None, 0, NO_SUCH_QUEUE))) == ["dropped by the broker as unroutable"]
+
+
+def test_a_program_with_automatic_acks_keeps_its_task_after_losing_its_connection():
+    history = held_by_ada((Kind.STARTED, "Ada", 1), (Kind.DISCONNECTED, "Ada", 0), mode="probed automatic")
+    assert lines(history)[-1] == "Ada loses its connection; the program still has the task in memory"
+
+
+@pytest.mark.parametrize(
+    ("ending", "dismissed", "cause"),
+    [
+        ("crash", 2.0, "the scaler removes Ada"),
+        ("crash", 4.0, "Ada crashes"),
+        ("cut", 2.0, "Ada loses its connection"),
+    ],
+)
+def test_an_exit_is_put_down_to_the_scaler_only_if_it_had_dismissed_the_worker(ending, dismissed, cause):
+    ledger = foreign((0, "Ada", "on", "manual"), (1, "Ada", "to", 1), (3, "Ada", ending), published=1)
+    scaling = Scaling(0.0, (), (Shift("Ada", 0.0, dismissed),))
+    history = task_history(Run("scaled", ledger, about={"scaling": scaling.to_about()}), "1")
+    assert lines(history)[-1] == f"{cause}; the task goes back to the queue"
+
+
+def test_only_a_run_or_a_ledger_has_histories():
+    with pytest.raises(UsageError, match="Expected a run, got 'run.jsonl'") as error:
+        task_history("run.jsonl", "1")
+    assert explains(error.value) and "lab.finish()" in error.value.do
+
+
+def test_a_crash_with_automatic_acks_leaves_the_task_with_the_other_worker_that_has_it():
+    history = held_by_ada((Kind.DELIVERED, "Ben", 1), (Kind.CRASHED, "Ada", 0), mode="automatic")
+    assert lines(history)[-1] == "Ada crashes; another delivery of the task is still in flight"
