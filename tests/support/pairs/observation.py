@@ -24,7 +24,9 @@ class Observation:
     def add_run(self, run, tasks, dot):
         numbers = {task.id: number for number, task in enumerate(tasks)}
         for worker in run.team:
-            for name, value in asdict(worker).items():
+            settings = asdict(worker)
+            settings["limits"] = [{**limits, "time": None} for limits in settings["limits"]]
+            for name, value in settings.items():
                 if name not in ("id", "since", "kind"):
                     self.setup[f"{name} of {worker.name}"] = plain(value)
         for row in run.to_dataframe().itertuples():
