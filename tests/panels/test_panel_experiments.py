@@ -97,7 +97,7 @@ def test_the_result_says_so_if_ada_never_reached_the_task_to_crash_in(lab):
 def test_messages_that_are_never_acknowledged_stay_with_their_workers(lab):
     result = perform(lab, crashes.ACKNOWLEDGEMENTS, ack_when="never", crash_when="never")
     assert result.summary == "6 unacknowledged"
-    assert "held 6 messages" in result.sentence and "queue" not in result.sentence
+    assert "held a total of 6 messages" in result.sentence and "queue" not in result.sentence
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """The table of a saved comparison is read as a spreadsheet saves it, or refused with the reason."""
 
-import csv
 import math
 
 import pytest
@@ -40,7 +39,7 @@ def test_a_number_may_have_a_decimal_comma_or_be_missing():
         ("strategy,done\n", "is damaged: it doesn't list any strategies."),
         ("name,done\na,1\n", "is damaged: it doesn't list any strategies."),
         ("strategy,done\na,1\nb\n", "is damaged: row 3 doesn't have 2 columns."),
-        ("strategy\n" + "x" * (csv.field_size_limit() + 1), "is damaged: field larger than field limit"),
+        ("strategy\n" + "x" * 1_000_000, "is damaged: field larger than field limit"),
         (None, "has no table.csv."),
     ],
     ids=["empty", "other columns", "short row", "not a table", "missing"],
