@@ -86,7 +86,7 @@ class FullWindow(Finding):
 
 @dataclass(frozen=True)
 class UnusedLimit(Finding):
-    """These workers called ``basic_qos`` in vain. The ``mistake`` is a ``QosMistake``, or "quorum"."""
+    """These workers made a ``basic_qos`` call that had no effect. The ``mistake`` is a ``QosMistake``, or "quorum"."""
 
     workers: tuple[str, ...]
     prefetch: int
