@@ -71,9 +71,7 @@ def cause(verdict: Verdict, lead: Lead) -> Sentence:
         return Sentence("")
     if isinstance(measure, Count):
         return worded(failure_causes.of_disorder(worse))
-    if worse.facts.scaling is not None:
-        return worded(scaling_causes.of_scaling(worse))
-    return worded(timing_causes.of_difference(measure, better, worse))
+    return worded(timing_causes.of_difference(measure, better, worse) or scaling_causes.of_scaling(worse))
 
 
 def gain_text(verdict: Verdict, lead: Lead, value: str = "") -> str:

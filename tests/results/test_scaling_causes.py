@@ -181,6 +181,7 @@ def catching_up(seen, connected):
 def test_why_a_scaler_had_too_few_workers(worse, seconds, expected):
     assert cause(worse, FIXED) == cause(worse, FIXED, 2 * seconds - 0.001) == expected
     assert cause(worse, FIXED, 2 * seconds) is None
+    assert cause(worse, FIXED).text() in Comparison((worse, FIXED)).text
     assert mistake(worse) == (expected if isinstance(expected, kinds.RunningTasksUncounted) else None)
 
 
