@@ -21,12 +21,14 @@ _HANDS_OFF = re.compile(
     r"|ensure_future|delay|release|notify|notify_all|set_result"
 )
 _STORES = ("append", "appendleft", "add", "extend", "insert", "update", "setdefault", "set", "heappush")
-# Logging, bookkeeping and exiting, which take no time and don't do a task
+# Logging, formatting and exiting, which take no time and don't do a task
 _TRIVIAL = re.compile(
-    r"print|flush|debug|info|warning|error|exception|len|str|repr|int|float|round|decode|format|count|strip|split"
-    r"|get|getpid|time|monotonic|perf_counter|now|strftime|append|add|set|basic_(ack|nack|reject|cancel)|stop_consuming"
+    r"print|flush|debug|info|warning|error|exception|len|str|repr|int|float|round|decode|format|strip|split"
+    r"|getpid|time|monotonic|perf_counter|now|strftime|basic_(ack|nack|reject|cancel)|stop_consuming"
     r"|close|_?exit|quit|kill|abort"
 )
+# These may belong to a dict or a list, or just as well to an HTTP or database client. Only their duration tells.
+_AMBIGUOUS = frozenset({"get", "set", "add", "append", "count"})
 
 # With these, a script can call a function without naming it.
 _BY_REFLECTION = {"globals", "locals", "vars", "getattr", "eval", "exec", "modules", "__main__"}
@@ -93,7 +95,11 @@ class CallbackCode:
 
     def work_follows(self, lines: Sequence[int]) -> bool:
         """Return True if a callback has more to do after an ack. ``lines`` are its stack then, innermost first."""
-        return any(self._work_after(line, line == lines[-1]) for line in lines)
+        return any(self._work_after(line, line == lines[-1], frozenset()) for line in lines)
+
+    def may_end_with_bookkeeping(self, lines: Sequence[int]) -> bool:
+        """Return True if the calls after an ack may all be bookkeeping. ``lines`` are as in ``work_follows``."""
+        return not any(self._work_after(line, line == lines[-1], _AMBIGUOUS) for line in lines)
 
     def work_precedes(self, lines: Sequence[int]) -> bool:
         """Return True if a callback may have done something before an ack. ``lines`` are as in ``work_follows``."""
@@ -147,7 +153,7 @@ class CallbackCode:
                 nodes -= set(ast.walk(call))
         return any(isinstance(node, ast.Name) and node.id in stores for node in nodes)
 
-    def _find_work_after(self, line: int, is_callback: bool) -> bool:
+    def _find_work_after(self, line: int, is_callback: bool, ignored: frozenset[str]) -> bool:
         around = [function for function in self._functions if _covers(function, line)]
         if not around:
             return False
@@ -159,7 +165,7 @@ class CallbackCode:
         if is_first and set(names) - set(ANSWERS):
             return True
         has_statement = any(isinstance(node, ast.While | ast.For | ast.Raise | ast.Assert) for node in later)
-        return has_statement or not all(map(_TRIVIAL.fullmatch, names))
+        return has_statement or not all(map(_TRIVIAL.fullmatch, set(names) - ignored))
 
 
 def _following(block: Sequence[ast.stmt], line: int) -> tuple[list[ast.stmt], bool]:

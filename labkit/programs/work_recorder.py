@@ -122,6 +122,17 @@ class WorkRecorder:
             programs = [program for (name, _), program in self._consumers.items() if name == worker]
             return bool(programs) and "exiting" in self._scripts[programs[-1]].reports.first
 
+    def dropped(self, session: Session, moment: float | None) -> None:
+        with self._ledger.locked():
+            now = moment or time.perf_counter()
+            for work in self._work.values():
+                if work.session is not session or work.answer is None or work.has_result:
+                    continue
+                code = self._scripts[work.program].code
+                if code.may_end_with_bookkeeping(work.answer["lines"]) and self._came_first(work, now):
+                    work.has_result = True
+                    self._record(Kind.FINISHED, work, WORK_CAME_FIRST, now, moment)
+
     def catch_up(self, moment: float | None = None) -> None:
         with self._ledger.locked():
             reports = []

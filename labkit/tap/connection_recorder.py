@@ -98,6 +98,8 @@ class ConnectionRecorder:
         self.siblings.remove(self)
         if self._watcher is not None:
             self._watcher.catch_up(self.recorder.locked.moment)
+            if kind is Kind.CRASHED:
+                self._watcher.dropped(self.session, self.recorder.locked.moment)
             if kind is Kind.CRASHED and self._watcher.has_exited(self.name):
                 kind = Kind.STOPPED
                 reason = "it exited without closing its connection"

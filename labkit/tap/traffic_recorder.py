@@ -65,6 +65,9 @@ class WorkWatcher(Protocol):
     def has_exited(self, worker: str) -> bool:
         """Return True if this worker's program has reached its end, rather than crashed."""
 
+    def dropped(self, session: Session, moment: float | None) -> None:
+        """Record any task whose work was over when this connection dropped, although its callback hadn't returned."""
+
     def catch_up(self, moment: float | None = None) -> None:
         """Record the work that has been done so far."""
 

@@ -292,6 +292,36 @@ def test_an_ack_is_only_early_if_real_work_follows_it(lab, start, rest, is_early
     assert (delivery.status, delivery.acked_early) == ("finished", is_early)
 
 
+WEB = {"def process(": "class web:\n    get = set = add = time.sleep\n\n\ndef process("}
+
+
+@pytest.mark.parametrize(
+    ("rest", "status", "is_early"),
+    [
+        ("web.get(0.3)", "finished", True),
+        ("web.set(0.3)", "finished", True),
+        ("web.add(0.3); os._exit(1)", "crashed", True),
+    ],
+)
+def test_a_call_that_sounds_like_bookkeeping_is_work_if_it_takes_time(lab, start, rest, status, is_early):
+    start({"BODY": f"print(body)\n    {ACK}\n    {rest}", **WEB}, ["Ada"])
+    publish(lab, ["send"])
+    (delivery,) = lab.finish(timeout=PATIENCE).ledger.deliveries()
+    assert (delivery.status, delivery.acked_early) == (status, is_early)
+
+
+@pytest.mark.parametrize("rest", ["os.environ.get('NAME')", "os.environ.get('NAME'); os._exit(1)"])
+def test_bookkeeping_after_an_ack_does_not_undo_the_work(lab, start, rest):
+    start(
+        {"BODY": f"process(body)\n    {ACK}\n    {rest}", "time.sleep(0.02)": "time.sleep(4)", **BLOCKING},
+        ["Ada"],
+    )
+    publish(lab, ["send"])
+    run = lab.finish(timeout=PATIENCE)
+    (delivery,) = run.ledger.deliveries()
+    assert (delivery.status, delivery.acked_early, run.counts.done) == ("finished", False, 1)
+
+
 def test_work_on_the_same_line_as_the_ack_is_not_taken_for_work_after_it(lab, start):
     start({"BODY": f"process(body); {ACK}\n    log.fileno()", "time.sleep(0.02)": "time.sleep(0.4)"}, ["Ada"])
     publish(lab, ["send"] * 3)
