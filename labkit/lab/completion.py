@@ -23,6 +23,7 @@ from labkit.lab.stalls import Stall, describe_holders, describe_loop
 from labkit.ledger.lab_actions import Action
 from labkit.loads import Loads
 from labkit.programs.suspicions import show_warning
+from labkit.results.explanation.ending import Place
 from labkit.results.run import Run
 from labkit.results.team import about_team
 
@@ -160,7 +161,8 @@ def _wait(
                     ledger.record_action(Action.END_LOOP)
                     return []
                 return [f"The lab ended the run after {stall.seconds:.0f} s in which it saw no task finish"]
-            remaining = f"{plural(counts.waiting, 'task')} still waiting and {counts.in_flight:,} in flight"
+            queued = f"{plural(counts.waiting, 'task')} still {Place.WAITING.value}"
+            remaining = f"{queued} and {counts.in_flight:,} {Place.IN_FLIGHT.value}"
             if timeout is not None and now > deadline:
                 advice = "To wait for as long as tasks keep finishing, leave out the timeout."
                 what = f"Timed out after {timeout:g} s with {remaining}."

@@ -193,7 +193,7 @@ class Run:
         counts = self.facts.counts
         summary = ending_of(self.facts).summary()
         if self.facts.unidentified:
-            summary += " (the lab can't tell which tasks are still waiting, only how many)"
+            summary += " (the lab can't tell which tasks are still queued, only how many)"
         return self._labeled(f"{summary}. {warning(counts)}" if counts.problems else summary)
 
     def _labeled(self, text: str) -> str:

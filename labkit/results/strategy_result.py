@@ -8,9 +8,9 @@ from functools import cached_property
 from operator import attrgetter
 from typing import Any
 
-from labkit.base.words import plural
 from labkit.ledger.routing import DROPPING_SETTINGS
 from labkit.results import cost
+from labkit.results.explanation.account import ending_of
 from labkit.results.facts import RunFacts
 from labkit.results.run import Run
 from labkit.results.task_measures import Waits
@@ -122,7 +122,7 @@ class Result:
         return with_ideal(result, facts.tasks, speeds, pace, slots)
 
     def __repr__(self) -> str:
-        return f"<Result {self.name!r}: {self.done:,} of {plural(self.total, 'task')} {self.facts.done_word}>"
+        return f"<Result {self.name!r}: {ending_of(self.facts).counts_text()}>"
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave the cached measures out of a pickle or a copy."""

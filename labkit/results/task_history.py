@@ -249,7 +249,7 @@ def _state_after_disconnect(held: list[Delivery], outcome: Outcome) -> str:
     if outcome is Outcome.IN_FLIGHT and any(one.acked_early and not one.end for one in held):
         return "the program still has the task in memory"
     if outcome is Outcome.IN_FLIGHT:
-        return "another delivery of the task is still in flight"
+        return "another delivery of the task is still with a worker"
     return "the task is lost" if all(one.acked_early for one in held) else "the task goes back to the queue"
 
 

@@ -183,7 +183,7 @@ def test_finish_times_out_while_an_unmonitored_consumer_is_working(lab):
     with PikaConsumer(lab, queue, seconds=3600) as consumer:
         lab.publish(queue, tasks.equal(1))
         until(lambda: lab.management.queue(queue).unacknowledged, "the broker to count the delivery")
-        with pytest.raises(WaitTimeoutError, match="1 task still waiting and 0 in flight"):
+        with pytest.raises(WaitTimeoutError, match="1 task still queued and 0 with a worker"):
             lab.finish(timeout=3)
         assert not consumer.did, "it is still working"
 

@@ -456,7 +456,7 @@ def test_a_timeout_error_says_what_was_waited_for(lab):
     queue = lab.queue("slow")
     lab.workers(1, queue)
     lab.publish(queue, tasks.equal(1, 10_000))
-    with pytest.raises(WaitTimeoutError, match="and 1 in flight"):
+    with pytest.raises(WaitTimeoutError, match="and 1 with a worker"):
         lab.finish(timeout=0.3)
 
 

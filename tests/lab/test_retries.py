@@ -162,5 +162,5 @@ def test_an_experiment_is_not_finished_while_a_worker_waits_for_the_confirm_of_a
     lab.workers(1, queue, handlers={"dots": Flaky(task_1="never")}, retries=lab.retries(queue), loads=False)
     lab.publish(queue, tasks.equal(1))
     until(lambda: withheld, "the broker's confirm to be withheld")
-    with pytest.raises(WaitTimeoutError, match="and 1 in flight"):
+    with pytest.raises(WaitTimeoutError, match="and 1 with a worker"):
         lab.finish(timeout=2)

@@ -280,7 +280,7 @@ def test_a_long_task_and_a_killed_worker_are_not_mistakes(lab, write_worker):
     (ada,) = lab.program("worker.py", consumers="tasks")
     lab.publish("tasks", tasks.equal(1, cost=3000))
     ada.wait_for("started")
-    with pytest.raises(WaitTimeoutError, match="and 1 in flight"):
+    with pytest.raises(WaitTimeoutError, match="and 1 with a worker"):
         lab.finish(timeout=6)
     ada.kill()
     assert lab.finish().counts.waiting == 1

@@ -152,7 +152,7 @@ def test_a_frozen_process_holds_its_task_until_it_is_thawed(lab):
     lab.publish(queue, tasks.equal(2))
     lab.wait(lambda: lab.depth(queue) == (1, 1), "the first task to be delivered")
     assert lab.programs["process-1"].state == "frozen"
-    with pytest.raises(WaitTimeoutError, match="2 tasks still waiting") as error:
+    with pytest.raises(WaitTimeoutError, match="2 tasks still queued") as error:
         lab.finish(timeout=3)
     assert "process-1 is frozen" in error.value.do
     one.thaw()

@@ -166,7 +166,7 @@ def test_the_summary_admits_that_the_lab_could_only_count_the_missing_tasks():
     run.ledger.record(Kind.LOST, "message#1", note=WHICH_UNKNOWN)
     assert run.facts.unidentified == 1
     assert run.summary().startswith("0 of 2 tasks done")
-    assert run.summary().endswith(" (the lab can't tell which tasks are still waiting, only how many)")
+    assert run.summary().endswith(" (the lab can't tell which tasks are still queued, only how many)")
 
 
 def test_counts_that_add_up_need_no_warning():

@@ -29,7 +29,10 @@ def test_every_task_is_accounted_for():
     assert (result.done, result.done_twice, result.lost, result.stranded, result.missing) == (1, 1, 1, 4, 6)
     assert result.tasks_per_worker == {"Ada": 2, "Ben": 0}
     assert (result.workers, result.slots, result.too_short, result.complete) == (2, 2, 0, False)
-    assert repr(result) == "<Result 'story': 1 of 7 tasks done>"
+    assert (
+        repr(result)
+        == "<Result 'story': 1 of 7 tasks done, 1 lost, 1 never published, 1 still with a worker, 3 still queued>"
+    )
 
 
 def test_waits_are_grouped_by_class_and_by_key():

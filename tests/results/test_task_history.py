@@ -166,7 +166,7 @@ def test_a_crash_says_whether_the_task_is_lost_done_or_still_with_another_worker
     assert lines(held_by_ada(crash, mode="automatic"))[-1] == "Ada crashes; the task is lost"
     assert lines(published_twice("automatic"))[-1] == "Ada crashes; the task was already done"
     shared = held_by_ada((Kind.REDELIVERED, "Ben", 1), crash)
-    assert lines(shared)[-1] == "Ada crashes; another delivery of the task is still in flight"
+    assert lines(shared)[-1] == "Ada crashes; another delivery of the task is still with a worker"
 
 
 def test_a_crash_is_only_in_the_histories_of_the_tasks_that_the_worker_held():
@@ -334,4 +334,4 @@ def test_only_a_run_or_a_ledger_has_histories():
 
 def test_a_crash_with_automatic_acks_leaves_the_task_with_the_other_worker_that_has_it():
     history = held_by_ada((Kind.DELIVERED, "Ben", 1), (Kind.CRASHED, "Ada", 0), mode="automatic")
-    assert lines(history)[-1] == "Ada crashes; another delivery of the task is still in flight"
+    assert lines(history)[-1] == "Ada crashes; another delivery of the task is still with a worker"
