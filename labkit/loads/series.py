@@ -185,6 +185,8 @@ class LoadSeries:
                     bisect.bisect_left(self.times, start), bisect.bisect_left(self.times, end)
                 ):
                     values[index] = None
+            for connected, _ in self._presence.get(name, ()):
+                self._drop_first_zeros(values, connected)
             begins_at = 0.0
             gone_at = None
         return Curve(
@@ -201,6 +203,14 @@ class LoadSeries:
             brief=self._brief_periods(found, values),
             absences=absences,
         )
+
+    def _drop_first_zeros(self, values: list[int | None], connected: float) -> None:
+        """Remove the zeros that may date from between a worker's connecting and its first delivery."""
+        first = bisect.bisect_left(self.times, connected)
+        for index in range(first, bisect.bisect_left(self.times, connected + self.lag.gauges)):
+            if values[index]:
+                return
+            values[index] = None
 
     def _readings(self, loads: Sequence[Load | None]) -> list[Reading | None]:
         """Return the worker's reading in each sample, or None where it wasn't connected."""
