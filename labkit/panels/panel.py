@@ -76,7 +76,7 @@ class Panel:
     def values(self) -> Values:
         """What the controls are set to."""
         return {
-            setting.name: setting.value_of(self.controls[setting.name].value)
+            setting.name: setting.value_of(self.controls[setting.name].latest)
             for setting in self._experiment.settings
         }
 

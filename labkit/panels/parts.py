@@ -21,7 +21,20 @@ class _Part(anywidget.AnyWidget):
     disabled = traitlets.Bool(False).tag(sync=True)
 
 
-class Choice(_Part):
+class _Setting(_Part):
+    """A part that the user sets. ``latest`` is what the browser shows, even before ``value`` has caught up."""
+
+    def __init__(self, **traits: object) -> None:
+        super().__init__(**traits)
+        self.latest: str = self.value
+        self.observe(lambda change: self._take(change["new"]), "value")
+        self.on_msg(lambda _, message, __: self._take(message["value"]))
+
+    def _take(self, value: str) -> None:
+        self.latest = value
+
+
+class Choice(_Setting):
     """A group of radio buttons. Its ``value`` is one of the ``options``."""
 
     options = traitlets.List(traitlets.Unicode()).tag(sync=True)
@@ -30,7 +43,7 @@ class Choice(_Part):
         super().__init__(kind="choice", label=label, options=list(options), value=value)
 
 
-class Slider(_Part):
+class Slider(_Setting):
     """A slider whose ``value`` is one of the ``options``. ``spoken`` has each option as a screen reader says it."""
 
     options = traitlets.List(traitlets.Unicode()).tag(sync=True)

@@ -1,5 +1,7 @@
 """The panels with only a keyboard and a screen reader: in a notebook, and on a slide."""
 
+import re
+
 import nbformat
 import pytest
 from axe_playwright_python.sync_playwright import Axe
@@ -25,6 +27,14 @@ RESISTS_WHILE_DISABLED = """(slider) => {
     slider.stepUp();
     slider.dispatchEvent(new Event("input"));
     return slider.value === value;
+}"""
+# ipywidgets holds back the second change until the kernel has answered the first.
+MOVES_TWICE_AND_RUNS = """(slider) => {
+    for (let moves = 0; moves < 2; moves++) {
+        slider.stepUp();
+        slider.dispatchEvent(new Event("input"));
+    }
+    slider.closest(".lkt").querySelector(".lkt-run button").click();
 }"""
 WCAG = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa"]
 
@@ -115,3 +125,12 @@ def test_a_try_it_panel_names_its_values_announces_its_result_and_keeps_the_focu
     panel.get_by_text("Your runs").wait_for(timeout=READY)
     press(page, "Tab", reaches=panel.locator(".lkt-chart").get_by_role("group", name="Chart"))
     assert violations(page, ".lkt") == []
+
+
+def test_run_uses_the_settings_on_the_screen_even_if_the_kernel_has_not_answered_yet(page):
+    panel = page.locator(".lkt")
+    panel.get_by_role("slider", name="Tasks").evaluate(MOVES_TWICE_AND_RUNS)
+    expect(panel.get_by_role("status").first).to_contain_text(
+        re.compile("[Ss]ettings: .*tasks: (?!4)"), timeout=RUN
+    )
+    assert "tasks: 8 " in panel.get_by_role("status").first.text_content()

@@ -55,6 +55,8 @@ function choose(model, value, show) {
   } else {
     model.set("value", value);
     model.save_changes();
+    // ipywidgets may hold that change back, but not a message, which therefore arrives before a click on Run.
+    model.send({ value });
   }
 }
 
