@@ -100,6 +100,8 @@ def time_clicks(page: Any) -> Iterator[tuple[str, float]]:
         page.wait_for_function("window.delay !== null", polling=50)
         if not was_shown:
             yield click.kind, page.evaluate("window.delay")
+    # While Ben is still finishing his task, a new worker would get another name.
+    page.locator(".lkh .lk-label.header", has_text=re.compile("Ben.*stopped")).wait_for()
     _press(page, "Add worker")
     _press(page, "Clear")
     page.locator(".lkh .lk-task").first.wait_for(state="detached")
