@@ -126,10 +126,8 @@ def test_a_try_it_panel_names_its_values_announces_its_result_and_keeps_the_focu
     press(page, "Tab", reaches=panel.locator(".lkt-chart").get_by_role("group", name="Chart"))
     assert violations(page, ".lkt") == []
 
-
-def test_run_uses_the_settings_on_the_screen_even_if_the_kernel_has_not_answered_yet(page):
-    panel = page.locator(".lkt")
-    panel.get_by_role("slider", name="Tasks").evaluate(MOVES_TWICE_AND_RUNS)
+    # Run uses the settings on the screen, even if the kernel hasn't answered yet.
+    tasks.evaluate(MOVES_TWICE_AND_RUNS)
     expect(panel.get_by_role("status").first).to_contain_text(
         re.compile("[Ss]ettings: .*tasks: (?!4)"), timeout=RUN
     )

@@ -320,6 +320,7 @@ def test_bookkeeping_after_an_ack_does_not_undo_the_work(lab, start, rest):
     run = lab.finish(timeout=PATIENCE)
     (delivery,) = run.ledger.deliveries()
     assert (delivery.status, delivery.acked_early, run.counts.done) == ("finished", False, 1)
+    assert len(list(run.ledger.events([Kind.CRASHED]))) == rest.count("os._exit")
 
 
 def test_work_on_the_same_line_as_the_ack_is_not_taken_for_work_after_it(lab, start):
