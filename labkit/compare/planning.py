@@ -11,6 +11,7 @@ from labkit import tasks as workloads
 from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.words import duration, plural, some
+from labkit.base.worker_names import worker_names
 from labkit.compare import task_attributes, timers
 from labkit.compare.description import describe
 from labkit.compare.feasibility import checked_layout, team_settings, with_true_label
@@ -403,18 +404,13 @@ def checked_team(workers: Any, speeds: Any, default: Sequence[float]) -> list[fl
 
 def _names(names: Sequence[str] | None, strategy: Strategy, workers: int) -> tuple[str, ...]:
     """Return the names of a strategy's workers. A team of its own that outnumbers the names gets numbers."""
-    has_own_team = bool(strategy.workers or strategy.speeds)
-    if isinstance(names, str) or not isinstance(names, Sequence | None):
-        raise checks.refused("names", names, "Pass a list of names, one for each worker.")
-    if names is None or (has_own_team and len(names) < workers):
-        return tuple(f"worker-{number}" for number in range(1, workers + 1))
-    if not has_own_team and len(names) != workers:
-        raise UsageError(
-            f"You asked for {plural(workers, 'worker')} but gave {plural(len(names), 'name')}.",
-            do="Give one name per worker, or leave out names=.",
-            field="names",
-        )
-    return tuple(free_names(checks.text("A worker's name", name) for name in names[:workers]))
+    numbered = tuple(f"worker-{number}" for number in range(1, workers + 1))
+    if names is None:
+        return numbered
+    own_names = worker_names(workers, names)
+    if (strategy.workers or strategy.speeds) and len(names) < workers:
+        return numbered
+    return tuple(free_names(own_names))
 
 
 def _reason_for_turns(

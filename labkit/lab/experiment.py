@@ -170,9 +170,7 @@ class Experiment:
                 self._prepare_sampler()
             wanted = []
             for number, role in enumerate(roles, len(self.workers) + 1):
-                wanted.append(
-                    f"worker-{number}" if role["name"] is None else checks.text("name", role["name"])
-                )
+                wanted.append(role["name"] or f"worker-{number}")
             for name, role in zip(self.programs.claim_names(wanted), roles, strict=True):
                 own = {**settings, **role, "name": name}
                 if own["ledger"] is None:

@@ -520,7 +520,8 @@ class Lab:
             count: How many workers to start.
             queue: The queue to consume from, or a list of queues.
             names: A name for each worker. The default is worker-1, worker-2 and so on. If a live worker already has
-                the name "Ada", the new one is called "Ada (2)".
+                the name "Ada", the new one is called "Ada (2)". If there are more workers than names, the extra
+                workers are called Cleo, Dev, Eve and Finn, and then get numbers. Extra names are ignored.
             prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
             ack: ``"manual"`` acknowledges each task. ``"automatic"`` subscribes with ``auto_ack=True``, which also
                 disables the prefetch limit. ``"forgotten"`` never acknowledges, to demonstrate that common bug.
@@ -584,7 +585,7 @@ class Lab:
         }
         return self._experiment.add_workers(
             queue,
-            roles(count, names, speed, priority),
+            roles(count, names, speed, priority, self._experiment.programs.used_names),
             settings,
             latency=latency,
             loads=loads,
@@ -622,8 +623,8 @@ class Lab:
         Args:
             count: How many processes to start.
             queue: The queue to consume from.
-            names: A name for each process. The default is process-1, process-2 and so on. A name that is in use gets
-                a number, as in ``workers``.
+            names: A name for each process. The default is process-1, process-2 and so on. Names that are missing or in
+                use are handled as in ``workers``.
             prefetch: The maximum number of unacknowledged messages per worker, or None for no limit.
             ack: ``"manual"``, ``"automatic"`` or ``"forgotten"``, as in ``workers``.
             ack_when: Whether to acknowledge a task ``"after"`` or ``"before"`` processing it.
@@ -699,8 +700,8 @@ class Lab:
             count: How many copies to start. By default, one copy is started for each of the ``names``, and the copies
                 subscribe in that order.
             arguments: Command-line arguments. ``{name}`` is replaced by the name of each copy.
-            names: A name for each copy, which the copy also gets in the environment variable ``WORKER_NAME``. A name
-                that is in use gets a number, as in ``workers``.
+            names: A name for each copy, which the copy also gets in the environment variable ``WORKER_NAME``. Names
+                that are missing or in use are handled as in ``workers``.
             consumers: The queue that the program consumes from. If you pass this, the call returns once RabbitMQ
                 reports every copy as a consumer, and the lab collects their metrics. Otherwise, it returns after a
                 second.
@@ -916,7 +917,7 @@ class Lab:
             workers: The number of workers (2 by default). A strategy's own ``workers`` or ``speeds`` take precedence.
             scenario: A ``Scenario``, or the name of a built-in one. It supplies every argument that you leave out.
             speeds: One speed per worker. ``[1, 3]`` means two workers, the second three times as fast as the first.
-            names: A name for each worker.
+            names: A name for each worker. Missing names are filled in as in ``workers``.
             seconds_per_dot: How long one dot takes, in seconds. The default is the scenario's setting, or the lab's.
             latency: The network delay between the workers and the broker, in seconds each way.
             faults: ``Fault`` objects. Each fault hits all strategies at the same moment.

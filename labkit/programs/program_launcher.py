@@ -20,6 +20,7 @@ from labkit.base.location import SERVES
 from labkit.base.log import ignoring
 from labkit.base.waiting import becomes_true
 from labkit.base.words import plural
+from labkit.base.worker_names import worker_names
 from labkit.clients.worker import Worker
 from labkit.clients.worker_settings import WorkerSettings, option_words
 from labkit.errors import (
@@ -185,16 +186,19 @@ class Programs:
         self.by_name = ProgramsByName(others, self._workers)
         return names
 
+    @property
+    def used_names(self) -> set[str]:
+        """The names of the experiment's programs and worker threads, including those that have ended."""
+        return {*self.by_name, *(worker.name for worker in self._workers)}
+
     def _names(self, n: int, names: Sequence[str] | None, stem: str) -> Sequence[str]:
         """Return n names that no live program or worker has: like the given ones, or "stem-1", "stem-2", …"""
         checks.whole("count", n, 1, MAX_PROGRAMS)
-        others = {*self.by_name, *(worker.name for worker in self._workers)}  # metrics are told apart by name
+        others = self.used_names  # metrics are told apart by name
         if names is None:
             numbered = (f"{stem}-{number}" for number in range(1, len(others) + n + 1))
             return [name for name in numbered if name not in others][:n]
-        if isinstance(names, str) or not isinstance(names, Sequence) or len(names) != n:
-            raise checks.refused("names", names, f"Pass a list of {plural(n, 'name')}, one for each process.")
-        return self.claim_names([checks.text("A name", name) for name in names])
+        return self.claim_names(worker_names(n, names, others))
 
     def _environment(
         self, parameters: pika.ConnectionParameters | None, *, relay: bool = True, use_tap: bool = True

@@ -10,7 +10,7 @@ import pytest
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
-from labkit.errors import BrokenProgramError, ProgramError, UsageError, WaitTimeoutError
+from labkit.errors import BrokenProgramError, ProgramError, WaitTimeoutError
 from labkit.exercises import lesson_02
 from labkit.ledger import Outcome
 from labkit.programs.program_launcher import Programs
@@ -314,12 +314,6 @@ def test_named_copies_subscribe_in_the_order_of_their_names(lab, write_worker):
     published = ledger.task_ids()
     assert ledger.delivered_to("Ada") == published[0::2]
     assert ledger.delivered_to("Ben") == published[1::2]
-
-
-def test_too_few_names_are_reported_as_such(lab):
-    with pytest.raises(UsageError, match="You asked for 10 workers but gave 2 names") as raised:
-        lab.workers(10, lab.queue("tasks"), names=["Ada", "Ben"])
-    assert "speed" not in str(raised.value)
 
 
 def test_a_worker_that_subscribes_just_as_another_one_crashes_is_not_missed(lab, write_worker, monkeypatch):

@@ -374,7 +374,7 @@ INVALID = [
     ({"count": 0}, "count can't be 0"),
     ({"count": program_launcher.MAX_PROGRAMS + 1}, "count can't be 51"),
     ({"count": True}, "count can't be True"),
-    ({"count": 2, "names": ["a"]}, "names can't be"),
+    ({"count": 2, "names": []}, "names can't be"),
     ({"count": 2, "names": "ab"}, "names can't be 'ab'"),
     ({"names": [""]}, "A name can't be ''"),
     ({"timeout": -1}, "timeout can't be -1"),

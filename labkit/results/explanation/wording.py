@@ -23,7 +23,7 @@ class Pronouns(NamedTuple):
 
 _SHE = Pronouns("she", "her", "her")
 _HE = Pronouns("he", "him", "his")
-_LESSON_WORKERS = {"Ada": _SHE, "Ben": _HE, "Cleo": _SHE, "Dev": _HE}
+_LESSON_WORKERS = {"Ada": _SHE, "Ben": _HE, "Cleo": _SHE, "Dev": _HE, "Eve": _SHE, "Finn": _HE}
 
 
 def pronouns(worker: str) -> Pronouns:
