@@ -1,10 +1,10 @@
 """The exercises of lesson 03 refuse workers that lose, forget or repeat tasks when they really crash."""
 
 import pytest
-from support.exercise_answers import accepted, refused, variant
+from support.exercise_answers import accepted, refused, style, variant
 
 from labkit import management
-from labkit.exercises import lesson_03
+from labkit.exercises import Mark, lesson_03
 from labkit.exercises.shared.harness import FunctionTrial
 
 ACK = "channel.basic_ack(method.delivery_tag)"
@@ -62,6 +62,40 @@ def test_a_worker_with_prefetch_1_that_acknowledges_with_multiple_is_accepted(br
         "delivery_tag": "delivery_tag, multiple=True",
     }
     accepted(lesson_03.keep, variant(lesson_03.keep, changes))
+
+
+DELETED = "deleted a task that was never done"
+TRY = "try: do(body)\n        "
+
+
+@pytest.mark.parametrize(
+    ("callback", "warning"),
+    [
+        (f"{TRY}finally: {ACK}", "acknowledged the message anyway"),
+        (f"{TRY}except Exception as error: print(error)\n        {ACK}", "acknowledged the message anyway"),
+        (f"{TRY}except: print('failed')\n        {ACK}", "acknowledged the message anyway"),
+        (
+            f"{TRY}except Exception: channel.basic_reject(method.delivery_tag, False)\n        else: {ACK}",
+            "rejected the message",
+        ),
+        (f"{TRY}except Exception: channel.basic_nack(method.delivery_tag)\n        else: {ACK}", ""),
+        (f"{TRY}finally: print('over')\n        {ACK}", ""),
+    ],
+)
+@pytest.mark.parametrize("blocking", [False, True])
+def test_a_worker_that_deletes_a_failed_task_passes_with_a_warning(callback, warning, blocking, broker):
+    with style(blocking):
+        result = lesson_03.keep.check(variant(lesson_03.keep, {f"do(body)\n        {ACK}": callback}))
+    assert result.mark is Mark.RIGHT, result.message
+    assert (DELETED in result.message) == bool(warning)
+    assert warning in result.message
+
+
+@pytest.mark.parametrize(("name", "call"), [("settle", "do(body)"), ("once", "send(body)")])
+def test_the_deeper_exercises_warn_about_a_deleted_task_too(name, call, broker):
+    exercise = getattr(lesson_03, name)
+    swallowing = f"try: {call}\n            except Exception: pass"
+    accepted(exercise, variant(exercise, {call: swallowing}), DELETED, only=[False])
 
 
 # ---------------------------------------------------------------- settle

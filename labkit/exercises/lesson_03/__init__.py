@@ -11,13 +11,15 @@ from collections.abc import Iterable, Mapping
 
 import pika
 
+from labkit.base.log import ignoring
 from labkit.base.words import listed, plural
-from labkit.exercises.shared.exercise import Function, expect
+from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.texts import Texts
-from labkit.exercises.shared.worker_trial import try_worker
+from labkit.exercises.shared.worker_trial import WorkerTrial, try_worker
 from labkit.lab import Lab
 from labkit.programs.program import Program
 from labkit.results.run import Run
+from labkit.tap import amqp_events
 
 texts = Texts("lesson_03")
 before, pager = texts.questions("before", "pager")
@@ -64,6 +66,35 @@ def wait_until_done_or_closed(lab: Lab, connection: pika.Connection) -> None:
     lab.wait(over, "the worker to acknowledge its tasks")
 
 
+def _with_failure_warning(feedback: str, answer: Function, *more: object) -> str:
+    """Return the feedback for a correct answer, with a warning if it deletes a task whose work raises an exception.
+
+    This doesn't affect the grade, because the exercises are only about crashes.
+    """
+    body = b"task 1"
+    trial = WorkerTrial(answer, [body], {body: (RuntimeError("the work failed"), 1)}, ())
+    # A correct answer may let the exception escape, which the trial reports as a mistake.
+    with trial, ignoring(Wrong):
+        trial.run(more, crash_at="")
+    verdicts = {answered.verdict for answered in trial.last_wire.all(amqp_events.Answered)}
+    if trial.done or verdicts.isdisjoint({"ack", "reject"}):
+        return feedback
+    if "ack" in verdicts:
+        warning = (
+            "your worker acknowledged the message anyway, so RabbitMQ deleted a task that was never done."
+            " Acknowledge only after the work has succeeded."
+        )
+    else:
+        warning = (
+            "your worker rejected the message without requeuing it, so RabbitMQ deleted a task that was never done."
+            " That's right only if a retry would fail too."
+        )
+    return (
+        f"{feedback}\nBut be careful: when the checker made the work raise an exception, {warning}"
+        " Lesson 05a shows how to handle a task that fails."
+    )
+
+
 @texts.exercise
 def keep(answer: Function) -> str:
     report = try_worker(answer, [b"task %d" % number for number in range(1, 7)], crash_at="work")
@@ -73,7 +104,8 @@ def keep(answer: Function) -> str:
         cause = "That message was acknowledged too early."
     expect(not missing, f"Your worker crashed during its third task, and {missing}. {cause}")
     report.expect_nothing_left()
-    return "Your worker crashed during its third task and restarted. All six tasks were done, and the queue is empty."
+    feedback = "Your worker crashed during its third task and restarted. All six tasks were done, and the queue is empty."
+    return _with_failure_warning(feedback, answer)
 
 
 @texts.exercise
@@ -90,7 +122,8 @@ def settle(answer: Function) -> str:
     )
     expect(not report.attempts_at(ping), "A ping is not a task, so don't call do(…) for it.")
     report.expect_nothing_left()
-    return "The pings are acknowledged too, so nothing went back to the queue when your worker exited."
+    feedback = "The pings are acknowledged too, so nothing went back to the queue when your worker exited."
+    return _with_failure_warning(feedback, answer)
 
 
 @texts.exercise
@@ -116,4 +149,5 @@ def once(answer: Function) -> str:
             )
         expect(not twice, problem)
         report.expect_nothing_left()
-    return "Your worker survived both crashes, and each of the six customers got exactly one email."
+    feedback = "Your worker survived both crashes, and each of the six customers got exactly one email."
+    return _with_failure_warning(feedback, answer, set())
