@@ -7,9 +7,10 @@ import time
 from labkit.base.words import plural
 from labkit.exercises.lesson_01.api_requests import api_access as api_access
 from labkit.exercises.lesson_01.api_requests import refresh_interval as refresh_interval
-from labkit.exercises.shared.exercise import Function, expect
+from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.harness import FunctionTrial, Receiver
 from labkit.exercises.shared.texts import Texts
+from labkit.tap import amqp_events
 
 texts = Texts("lesson_01")
 before, chart, terminals, pager = texts.questions("before", "chart", "terminals", "pager")
@@ -59,10 +60,19 @@ def share(answer: Function) -> str:
     tasks = [f"task {number}".encode() for number in range(1, 13)]
     with FunctionTrial(answer) as trial:
         ada, ben = (Receiver(trial, acknowledges=False) for _ in range(2))
+        queue = trial.queue()
         trial.consume(
-            trial.channel(), trial.queue(), tasks, ada, ben,
+            trial.channel(), queue, tasks, ada, ben,
             until=lambda: len(ada.bodies + ben.bodies) >= len(tasks),
         )  # fmt: skip
+        waiting = trial.ready_count(queue)
+        has_limit = any(consumer.prefetch for consumer in trial.wire.all(amqp_events.Subscribed))
+    if waiting and has_limit:
+        raise Wrong(
+            f"Your prefetch limit keeps {plural(waiting, 'task')} in the queue, because the checker's workers"
+            " stay busy and never acknowledge a task. Remove basic_qos: with a limit, RabbitMQ skips busy"
+            " workers instead of letting them take turns. That's the subject of lesson 05."
+        )
     return _judge_share(ada.bodies, ben.bodies, tasks)
 
 
