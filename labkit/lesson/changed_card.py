@@ -15,15 +15,21 @@ TITLE = "What happened in your experiment"
 
 
 def explanations(runs: Sequence[Run | Comparison]) -> list[Passage]:
-    """Return each run's explanation or each comparison's verdict, oldest first, and named if there are several."""
+    """Return each run's explanation or each comparison's verdict, oldest first, and named if there are several.
+
+    Runs that share a name, such as their lab's, are numbered instead.
+    """
+    names = [run.name for run in runs if isinstance(run, Run)]
     passages = []
-    for run in sorted(runs, key=_start_time):
+    for number, run in enumerate(sorted(runs, key=_start_time), start=1):
         if isinstance(run, Comparison):
             passages.append(paragraph(run.text, label=run.title if len(runs) > 1 else ""))
             continue
         explanation = run.explain()
         first, *others = explanation.sentences
         label = run.name if len(runs) > 1 else ""
+        if names.count(run.name) > 1:
+            label = f"Run {number}"
         markup = paragraph(first, label).markup + bullets(others).markup
         passages.append(Passage(paragraph(explanation, label).text, markup))
     return passages

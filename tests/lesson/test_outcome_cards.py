@@ -55,6 +55,15 @@ def test_runs_are_explained_once_each_by_name_in_the_order_they_ran(cards):
     assert cards[0].text.splitlines()[1:-1] == [f"zebra: {first.explain()}", f"ant: {second.explain()}"]
 
 
+def test_runs_with_the_same_name_are_numbered(cards):
+    first = simulated("05", tasks.equal(4)).run
+    second = simulated("05", tasks.equal(9)).run
+    second.ledger.started_at = first.ledger.started_at + 1
+    changes.current.runs = changes.runs_among([second, first])
+    lesson.predict("How many?", number=True).reveal(777, restated=None)
+    assert cards[0].text.splitlines()[1:-1] == [f"Run 1: {first.explain()}", f"Run 2: {second.explain()}"]
+
+
 def test_a_comparison_gives_its_verdict(cards):
     comparison = Comparison([simulated(f"{count} workers", tasks.equal(8), count) for count in (1, 4)])
     changes.current.runs = changes.runs_among([comparison])
