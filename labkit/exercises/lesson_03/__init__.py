@@ -104,7 +104,10 @@ def keep(answer: Function) -> str:
         cause = "That message was acknowledged too early."
     expect(not missing, f"Your worker crashed during its third task, and {missing}. {cause}")
     report.expect_nothing_left()
-    feedback = "Your worker crashed during its third task and restarted. All six tasks were done, and the queue is empty."
+    feedback = (
+        "Your worker crashed during its third task and restarted. All six tasks were done, and the queue is"
+        " empty."
+    )
     return _with_failure_warning(feedback, answer)
 
 
