@@ -49,8 +49,8 @@ class FaultKind:
 
 # fmt: off
 _KINDS = (
-    FaultKind("crash", "worker", "Kill", "Crash the worker, as kill -9 does",
-              "{worker} crashes", "{worker} crashed"),
+    FaultKind("crash", "worker", "Kill", "Kill the worker, as kill -9 does",
+              "{worker} is killed", "{worker} was killed"),
     FaultKind("stop", "worker", "Stop gracefully", "Let the worker finish its current task and leave",
               "{worker} stops gracefully", "{worker} was asked to stop"),
     FaultKind("pause", "worker", "Freeze", "Freeze the worker without releasing its tasks",

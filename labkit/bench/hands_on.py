@@ -43,7 +43,7 @@ CLICKS = (
     Click("publish", "Short task", ".lk-task", "^2$"),
     Click("publish", "Burst", ".lk-task", "^3$"),
     Click("stop a worker", "Stop Ben", ".lk-label.header", "Ben.*stop"),
-    Click("kill a worker", "Kill Ada", ".lk-label.header", "Ada.*crashed"),
+    Click("kill a worker", "Kill Ada", ".lk-label.header", "Ada.*killed"),
     Click("add a worker", "Add worker", ".lk-label.header", "Ada.*limit(idle|working)"),
 )
 

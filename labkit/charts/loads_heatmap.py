@@ -141,14 +141,12 @@ class HeatMap:
         content = self._content
         runs = content.runs
         rows = [(index, row) for index in range(len(runs)) for row in content.rows(index)]
-        departures = {
-            "crashed": any(run.crashes for run in runs),
-            "killed during a task": any(run.kills for run in runs),
-            "disconnected": any(run.disconnects for run in runs),
-        }
-        cross = Style(
-            " or ".join(word for word in departures if departures[word]), TROUBLE, marker=CROSS["marker"]
-        )
+        departures = sorted({word for run in runs for word in run.exit_words})
+        if any(run.kills for run in runs) and "killed" not in departures:
+            departures.append("killed during a task")
+        if any(run.disconnects for run in runs):
+            departures.append("disconnected")
+        cross = Style(" or ".join(departures), TROUBLE, marker=CROSS["marker"])
         briefs = (end - start for _, row in rows for start, end in row.brief)
         is_used = {
             replace(READY, label="ready in the queue"): any(self._queue_peaks),
@@ -159,7 +157,7 @@ class HeatMap:
             NO_DATA: any(content.gaps(index, row) for index, row in rows),
             ABSENT: any(_has_absences(row) for _, row in rows),
             STARTING: any(team.sizes != team.connected for team in content.teams),
-            cross: any(departures.values()),
+            cross: bool(departures),
         }
         return [style for style in is_used if is_used[style]] + end_styles(content.ends, content.stops)
 

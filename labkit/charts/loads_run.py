@@ -9,6 +9,7 @@ from itertools import pairwise
 
 from labkit.charts.chart_input import ChartInput
 from labkit.charts.loads_team import series_of
+from labkit.charts.trouble_text import exit_word
 from labkit.ledger.evidence import Evidence
 from labkit.loads.curve import Period, Step
 from labkit.loads.rows import Row, worker_row
@@ -80,6 +81,11 @@ class RunLoads:
     def crashes(self) -> list[tuple[str, float]]:
         """The worker and the time of each crash in the record."""
         return self.run.history.crashes
+
+    @property
+    def exit_words(self) -> set[str]:
+        """What to call the ``crashes``, such as "killed"."""
+        return {exit_word(self.run.history, worker, time) for worker, time in self.crashes}
 
     @cached_property
     def kills(self) -> list[tuple[str, float]]:

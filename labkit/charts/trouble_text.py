@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from labkit.base.words import some
 from labkit.ledger import Kind
 from labkit.results.explanation import scaler_causes
-from labkit.results.explanation.intervention_text import Disturbance, Mishap, by_the_lab, lab_did
+from labkit.results.explanation.intervention_text import EXIT_WORDS, Disturbance, Mishap, by_the_lab, lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run_history import RunHistory
 
@@ -19,6 +19,14 @@ def crash_label(history: RunHistory, worker: str, at: float) -> str:
     if cause := history.cause(worker, at):
         return by_the_lab(cause)
     return "disconnected unexpectedly" if history.is_foreign(worker) else "crash"
+
+
+def exit_word(history: RunHistory, worker: str, at: float) -> str:
+    """Return one word for the mark of a crash: "killed" or "stopped" if the lab did that, and otherwise "crashed"."""
+    cause = history.cause(worker, at)
+    if cause is None:
+        return "crashed"
+    return EXIT_WORDS.get(cause.action, "crashed")
 
 
 def pause_word(history: RunHistory, worker: str) -> str:

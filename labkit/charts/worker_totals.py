@@ -9,6 +9,7 @@ from typing import NamedTuple
 from labkit.base.words import called, listed, plural
 from labkit.charts.chart_input import ChartInput
 from labkit.faults import JOIN
+from labkit.results.fault_records import OWN_CRASH
 from labkit.results.phrases import capitalized, quoted
 
 EVEN_SPREAD = 0.15  # of an even share: counts that differ by no more are called even
@@ -27,10 +28,13 @@ class WorkerTotals(NamedTuple):
         return {name: count for name, count in self.counts.items() if count is not None}
 
     @property
-    def crashed(self) -> list[str]:
-        """The workers that crashed."""
-        victims = {fault.worker for fault in self.run.facts.faults if fault.kind == "crash"}
-        return [name for name in self.counts if name in victims]
+    def deaths(self) -> dict[str, str]:
+        """The word "killed" or "crashed" for each worker that died."""
+        words = {}
+        for fault in self.run.facts.faults:
+            if fault.kind == "crash" and fault.worker in self.counts:
+                words[fault.worker] = "crashed" if fault.what == OWN_CRASH else "killed"
+        return words
 
     @property
     def difference(self) -> int:
@@ -123,7 +127,8 @@ def _imbalance(team: WorkerTotals, speeds: Mapping[str, float], verb: str) -> st
 
 def _absence(team: WorkerTotals, worker: str) -> str:
     """Return the fault that kept the worker away for part of the run, or ""."""
-    events = {"crash": "crashed", "stop": "stopped", JOIN: "joined late"}
+    death = "crashed" if team.deaths.get(worker) == "crashed" else "was killed"
+    events = {"crash": death, "stop": "stopped", JOIN: "joined late"}
     kinds = [fault.kind for fault in team.run.facts.faults if fault.worker == worker]
     return next((events[kind] for kind in kinds if kind in events), "")
 

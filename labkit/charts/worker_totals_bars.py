@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from itertools import groupby
 
 from matplotlib.collections import PolyCollection
@@ -48,8 +49,8 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
     place_width = (room - notes_width) / len(workers)
     chart.require_room(room - notes_width >= MAX_NAME_WIDTH)
 
-    if any(team.crashed for team in totals):
-        chart.key([CRASHED])
+    if deaths := {word for team in totals for word in team.deaths.values()}:
+        chart.key([replace(CRASHED, label=" or ".join(sorted(deaths)))])
     (panel,) = chart.panels()
     pitch = top / TALLEST_BAR
     floors = [pitch * row for row in reversed(range(len(totals)))]
@@ -72,9 +73,9 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
         if has_numbers:
             for name, count in team.counts.items():
                 _write_count(panel, count, middles[name], floor, NUMBER_HEIGHT * tasks_per_inch)
-        if team.crashed:
+        if team.deaths:
             # Beside the bar, the cross doesn't cover the number.
-            places = [middles[name] + (half_width if has_numbers else 0) for name in team.crashed]
+            places = [middles[name] + (half_width if has_numbers else 0) for name in team.deaths]
             _mark_crashes(panel, places, floor)
         _write_notes(panel, len(workers), floor + top / 2, ranges[row], missing[row])
     return chart

@@ -275,7 +275,7 @@ SCENARIOS: dict[str, Scenario] = {
             "crash",
             "A worker crashes",
             "What happens to the tasks meant for a worker that crashes?",
-            "4 workers share a backlog of 40 tasks of 1.4 s each. After 5 s, worker-1 crashes.",
+            "4 workers share a backlog of 40 tasks of 1.4 s each. After 5 s, worker-1 is killed.",
             _backlog,
             _strategies("round-robin,ack=automatic", "round-robin", "prefetch", "queue-per-worker"),
             focus="safety",

@@ -47,7 +47,7 @@ class Fault:
 
     Example:
         >>> print(Fault("crash", "worker-1", after=1.5))
-        worker-1 crashes after 1.5 s
+        worker-1 is killed after 1.5 s
     """
 
     what: str

@@ -10,7 +10,6 @@ from typing import Any
 from labkit.base.words import listed, natural, prefetch_limit
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
-from labkit.ledger.lab_actions import Action
 from labkit.ledger.routing import Subscription
 from labkit.ledger.windows import window_at
 from labkit.live import captions
@@ -21,6 +20,7 @@ from labkit.live.scene import Bin, Pool, QueueRow, Scene, Slot, Token, WorkerRow
 from labkit.live.task_locations import TaskLocations, WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load, Sample
+from labkit.results.explanation.intervention_text import EXIT_WORDS
 from labkit.results.explanation.tally import REJECTED, RETRYING
 from labkit.results.facts import RunFacts
 
@@ -419,8 +419,8 @@ class Picture:
             return status
         status = STATUS_WORDS.get(worker.status, worker.status)
         cause = self.state.causes.get(worker.name)
-        if worker.state == "crashed" and cause is not None and cause.action is Action.STOP:
-            return "stopped"
+        if worker.state == "crashed" and cause is not None and cause.action in EXIT_WORDS:
+            return EXIT_WORDS[cause.action]
         if worker.status == "gone" and worker.name in self._seen.programs:
             return "crashed"
         if not status and tasks.busy:

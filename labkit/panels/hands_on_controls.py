@@ -19,7 +19,7 @@ SWITCH_HINTS = {
 }
 WORKER_BUTTONS = (
     ("stop", "Stop", "Let the worker finish its current task, and then disconnect it"),
-    ("kill", "Kill", "Crash the worker in the middle of its work"),
+    ("kill", "Kill", "Kill the worker in the middle of its work"),
 )
 
 

@@ -10,12 +10,14 @@ from labkit.base.words import called
 from labkit.faults import JOIN, find_fault
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.connections import LIFECYCLE, connection_times
+from labkit.ledger.lab_actions import Action
 from labkit.results.about_values import as_list, is_number
 from labkit.results.phrases import one_line
 from labkit.results.scaling import Scaling
 
 OUTAGE = "outage"  # the broker went down, in whatever way
 DISCONNECTION = "disconnection"  # all workers lost their connections, and the lab didn't cause it
+OWN_CRASH = "own crash"  # a worker died without being killed; the fault "crash" is a kill
 SAME_MOMENT = 0.5  # seconds by which the same fault may differ between runs
 
 
@@ -28,7 +30,9 @@ class FaultRecord(NamedTuple):
 
     @property
     def kind(self) -> str:
-        """The fault's usual name, with one word for every way in which the broker can go down."""
+        """The fault's usual name, with one word for every way in which a worker can die or the broker go down."""
+        if self.what == OWN_CRASH:
+            return "crash"
         kind = find_fault(self.what)
         if kind is None:
             return self.what
@@ -36,15 +40,17 @@ class FaultRecord(NamedTuple):
 
     @property
     def event(self) -> str:
-        """What happened, as a clause: "worker-1 crashed"."""
+        """What happened, as a clause: "worker-1 was killed"."""
         kind = find_fault(self.what)
+        worker = called(self.worker) or "a worker"
         if kind is None:
             events = {
+                OWN_CRASH: f"{worker} crashed",
                 OUTAGE: "the broker went down",
                 DISCONNECTION: "every worker lost its connection to the broker",
             }
             return events.get(self.what, "a fault happened")
-        return kind.past.format(worker=called(self.worker) or "a worker")
+        return kind.past.format(worker=worker)
 
     def matches(self, other: FaultRecord) -> bool:
         """Return True if the other fault is the same one in another run."""
@@ -67,13 +73,15 @@ def faults_of(ledger: Ledger, about: Mapping[str, Any]) -> list[FaultRecord]:
     scaling = Scaling.from_about(about.get("scaling"))
     if "crash" not in kinds:
         records = ledger.worker_records()
+        kills = {(deed.client, deed.time) for deed in ledger.interventions() if deed.action is Action.KILL}
         for event in ledger.events({Kind.CRASHED}):
             # A scale-down is part of the strategy.
             if scaling is not None and scaling.removed(event.worker or "", event.time):
                 continue
             # A foreign worker only disconnects; nobody knows whether it crashed.
             if event.worker and event.time >= begin and not records[event.worker].foreign:
-                faults.append(FaultRecord("crash", one_line(event.worker), event.time - begin))
+                what = "crash" if (event.worker, event.time) in kills else OWN_CRASH
+                faults.append(FaultRecord(what, one_line(event.worker), event.time - begin))
     if OUTAGE not in kinds:
         counts = ledger.counts()
         for down, up in ledger.downtimes():

@@ -132,7 +132,7 @@ def test_an_incomplete_run_gets_neither_a_short_bar_nor_a_star():
     assert lossy == stranding > complete == 6.0
     assert {"14 (10 lost)", "19 (5 stranded)", "incomplete"} <= set(words(chart))
     assert [text for text in words(chart) if "★" in text] == ["★ prefetch 1"]
-    assert "worker-1 crashed after 1.0 s" in all_text(chart)
+    assert "worker-1 was killed after 1.0 s" in all_text(chart)
     timeline = words(charts.timeline(comparison))
     assert {"10 lost", "6.0 s", "5 stranded"} <= set(timeline)
     assert "4.0 s" not in timeline

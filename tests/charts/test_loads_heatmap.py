@@ -196,7 +196,7 @@ def test_the_caption_has_the_speeds_the_latency_and_the_faults():
     result = simulated("a", workload(*[2.0] * 12), 3, speeds=[2, 1, 0.25], about=about)
     caption = " ".join(text.get_text() for text in reversed(charts.loads(result.run).texts))
     assert re.search(
-        r"12 tasks.*3 workers.* 2×, 1×, 0.25×.*25 ms.*worker-2 crashed after 3.0 s.*API", caption
+        r"12 tasks.*3 workers.* 2×, 1×, 0.25×.*25 ms.*worker-2 was killed after 3.0 s.*API", caption
     )
 
 

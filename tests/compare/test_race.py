@@ -121,7 +121,7 @@ def test_a_scheduled_crash_hits_every_strategy(lab, in_turn):
     for result in results:
         assert result.done == 4
         assert [event.worker for event in result.run.ledger.events({Kind.CRASHED})] == ["Ada"]
-        assert [fault["text"] for fault in result.run.about["faults"]] == ["Ada crashes after 0.2 s"]
+        assert [fault["text"] for fault in result.run.about["faults"]] == ["Ada is killed after 0.2 s"]
 
 
 def test_a_fault_that_is_due_after_the_end_is_reported_as_too_late(lab):

@@ -224,7 +224,7 @@ def test_the_picture_follows_the_run_and_ends_with_its_last_state(lab):
     assert 0 == frames[0]["now"] < screen.last["now"]
 
 
-def test_a_crash_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
+def test_a_kill_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
     queue = lab.queue("work")
     first, _ = lab.workers(2, queue, prefetch=3, speed=0.5)
     first.speed = 1 / FOREVER
@@ -234,10 +234,11 @@ def test_a_crash_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
         lab.wait(lambda: first.state == "working", "it to work", TIMEOUT)
         first.crash()
         lab.finish(timeout=TIMEOUT)
-    crashed = [frame for frame in frames if "crashed" in statuses(frame)]
-    assert crashed
-    assert "killed worker-1." in crashed[-1]["say"]
-    assert any("again" in look for frame in crashed for look in looks(frame).values())
+    killed = [frame for frame in frames if "killed" in statuses(frame)]
+    assert killed
+    assert not any("crashed" in statuses(frame) for frame in frames)
+    assert "killed worker-1." in killed[-1]["say"] and "scaler" not in killed[-1]["say"]
+    assert any("again" in look for frame in killed for look in looks(frame).values())
 
 
 def test_tasks_lost_with_a_worker_end_up_in_the_lost_bin(lab):

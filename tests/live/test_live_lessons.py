@@ -80,7 +80,7 @@ def test_a_crash_loses_a_programs_tasks_with_auto_ack_and_returns_them_without(
         assert workers(view.scene)["Ada"]["buffer"][0].cost == 3
         assert labels(view.scene["queues"][0]["outlines"]) == queued
         ada.kill()
-        until(lambda: workers(view.scene)["Ada"]["status"] == "crashed", "the crash to be shown")
+        until(lambda: workers(view.scene)["Ada"]["status"] == "killed", "the kill to be shown")
     assert bins(view.scene) == lost
     assert view.scene["queues"][0]["unacked"] == 0
     assert labels(view.scene["queues"][0]["tokens"]) == queued

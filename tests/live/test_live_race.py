@@ -106,7 +106,7 @@ def test_a_fault_button_hits_every_lane(lab, endless_race):
         "the race's clock to start, because it refuses faults until then",
     )
     view.press("crash", "worker-1")
-    until(lambda: worker_statuses(view) == [["crashed", "working"]] * 2, "the crash in both lanes")
+    until(lambda: worker_statuses(view) == [["killed", "working"]] * 2, "the kill in both lanes")
     stop()
     assert view.problem is None
     assert lanes_of(view, "status") == ["Stopped with 0 of 4 done"] * 2

@@ -37,9 +37,9 @@ def test_a_film_shows_workers_come_go_and_return(second, expected):
 
 
 @pytest.mark.parametrize(
-    ("how", "status"), [("stopped", "removed"), (SIGTERM, "removed"), (CRASHED, "crashed")]
+    ("how", "status"), [("stopped", "removed"), (SIGTERM, "removed"), (CRASHED, "killed")]
 )
-def test_only_a_fault_looks_like_a_crash(how, status):
+def test_a_scale_down_does_not_look_like_a_fault(how, status):
     for second in (8, 99):
         scene = scene_at(graceful(how), second)
         assert statuses(scene)[1] == status

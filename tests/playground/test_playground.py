@@ -386,7 +386,7 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.keyboard.press("Enter")
     wait_for_banner(page, "6 tasks")
     press(page, "Kill")
-    wait_for_banner(page, "Fault injected: worker-1 crashes")
+    wait_for_banner(page, "Fault injected: worker-1 is killed")
     for lane in range(2):
         page.locator(".lk-worker.trouble").nth(lane).wait_for(timeout=RUN)
     wait_until_everything_fits(page)

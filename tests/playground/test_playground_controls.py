@@ -227,7 +227,7 @@ def test_the_workload_tab_reaches_the_program(page):
     enter(page, "what.2", "join")
     enter(page, "after.2", "0.5")
     press(page, "remove-fault", "0")
-    assert "worker-2 crashes after 1 s" in text(page, ".lkp-banner")
+    assert "worker-2 is killed after 1 s" in text(page, ".lkp-banner")
     press(page, "tab", "python")
     for code in (
         'tasks.from_costs("5, 2x1")',
@@ -278,7 +278,7 @@ def test_a_scenario_takes_its_fault_along_but_leaves_those_of_the_user(page):
     press(page, "add-fault")
     enter(page, "workload", "equal")
     assert [fault.after for fault in page.form.settings.faults] == [1]
-    assert "crashes after 5 s" in text(page, ".lkp-banner") and "queue per worker" in text(
+    assert "is killed after 5 s" in text(page, ".lkp-banner") and "queue per worker" in text(
         page, ".lkp-banner"
     )
     enter(page, "option.cost", "1.5 s")

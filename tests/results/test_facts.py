@@ -211,7 +211,7 @@ def test_faults_that_nobody_injected_are_found_in_the_record():
         tasks = workload({"cost": 3.0, "delay": 1.0})
         return scripted("a", tasks, [(1, "Ada", 2, 2, 5)], events, modes=modes, faults=list(faults)).facts
 
-    assert facts().faults == [("outage", "", 0), ("crash", "Ben", 1.5), ("outage", "", 2)]
+    assert facts().faults == [("outage", "", 0), ("own crash", "Ben", 1.5), ("outage", "", 2)]
     assert facts().outages == [(-0.5, 0.25), (2, 2.5), (4, 5)]
     assert facts().workers == ["Ada", "Ben", "Stranger"]
     injected = facts(fault("restart broker", after=2), fault("kill", "Ben\n", 1.4)).faults
@@ -221,7 +221,8 @@ def test_faults_that_nobody_injected_are_found_in_the_record():
 @pytest.mark.parametrize(
     ("what", "worker", "kind", "event"),
     [
-        ("kill", "Ada", "crash", "Ada crashed"),
+        ("kill", "Ada", "crash", "Ada was killed"),
+        ("own crash", "Ada", "crash", "Ada crashed"),
         ("join", "", "join", "a worker joined"),
         ("kill broker", "", "outage", "the broker was killed"),
         ("outage", "", "outage", "the broker went down"),

@@ -305,13 +305,13 @@ def test_the_wait_next_to_a_cost_is_that_of_the_favored_tasks():
 )
 def test_a_fault_that_hit_every_run_is_only_context(count, place):
     results = took(*[2.0] * count, about={"faults": [fault("crash", "worker-1")]})
-    assert warnings(*results) == [Sentence(f"{place}, worker-1 crashed after 1.0 s", Priority.CONTEXT)]
+    assert warnings(*results) == [Sentence(f"{place}, worker-1 was killed after 1.0 s", Priority.CONTEXT)]
 
 
 def test_a_fault_that_spared_a_run_is_the_evidence_against_a_ranking():
     crashed = with_about(team("a", 3), faults=[fault("crash", "worker-1")])
     assert warnings(crashed, team("b", 3)) == [
-        Sentence("With “a”, worker-1 crashed after 1.0 s", Priority.EVIDENCE)
+        Sentence("With “a”, worker-1 was killed after 1.0 s", Priority.EVIDENCE)
     ]
 
 
@@ -343,7 +343,7 @@ def test_an_outage_is_listed_again_only_next_to_another_fault():
     assert headline(result) == "The broker went down after 1.0 s. “a” finished 2 tasks in 6.0 s"
     assert (
         warnings(result)[-1].text
-        == "During the run, the broker went down after 1.0 s and Ben crashed after 2.0 s"
+        == "During the run, the broker went down after 1.0 s and Ben was killed after 2.0 s"
     )
 
 
@@ -502,7 +502,7 @@ def test_what_a_crowded_verdict_leaves_out_is_among_its_notes():
     verdict = took(2.0, 3.0, about=about).verdict
     assert verdict_text.text(verdict).endswith(" See the notes under the full table.")
     assert verdict_text.notes(verdict) == [
-        "In both runs, worker-1 crashed after 1.0 s.",
+        "In both runs, worker-1 was killed after 1.0 s.",
         "They took turns.",
         "Watch out!",
     ]

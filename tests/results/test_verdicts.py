@@ -208,7 +208,7 @@ def test_a_fault_that_hit_every_run_is_mentioned_once():
     comparison = with_about(took(2.0, 3.0), crash(0.5), crash(0.52))
     assert winners(comparison) == ["a"]
     assert comparison.headline.startswith("Nothing was lost. “a” finished first")
-    assert comparison.text.count("In both runs, worker-1 crashed after 0.50 s.") == 1
+    assert comparison.text.count("In both runs, worker-1 was killed after 0.50 s.") == 1
 
 
 @pytest.mark.parametrize("other", [{}, crash(after=1.4), crash(worker="worker-2")])
@@ -216,7 +216,7 @@ def test_nobody_wins_if_the_runs_had_different_faults(other):
     comparison = with_about(took(3.0, 2.0), crash(), other)
     assert comparison.winners == []
     assert comparison.verdict.doubt.reason == "faults"
-    assert "With “a”, worker-1 crashed after 0.50 s." in comparison.text
+    assert "With “a”, worker-1 was killed after 0.50 s." in comparison.text
 
 
 def test_the_acks_of_a_command_do_not_prove_that_nothing_was_lost():

@@ -40,6 +40,8 @@ _WORDS = {
     Action.KILL_NODE: _Words("killed", "kills", "a RabbitMQ node"),
     Action.END_LOOP: _Words("ended", "ends", "a redelivery loop"),
 }
+# What to call a worker that vanished after one of these actions, instead of "crashed"
+EXIT_WORDS = {Action.KILL: "killed", Action.STOP: "stopped"}
 
 
 class Mishap(Enum):
