@@ -33,7 +33,7 @@ def checked(broker, tmp_path_factory):
             ("Who gets which tasks?", "Wer bekommt was?"),
             ("1 3 5 7, Ben 2 4 6 8", "1, 3, 5 und Ben 2, 4, 6"),
         ],
-        who_run=[("8, heavy=30, light=5", "6, heavy=2, light=1")],
+        who_run=[("[30, 5] * 4", "[2, 1] * 3")],
         surprise_ask=[("10 each", "je 10"), ("Ben none", "Ben keine"), ("Ada none", "Ada keine")],
         more_run=[("(1, 2, 3, 5)", "(2, 4)"), ("equal(30)", "equal(4)")],
     )
@@ -98,7 +98,7 @@ def test_the_summary_shows_a_right_answer_until_the_teacher_confirms_it(is_confi
         reordered.append(("    ],", f"    ], outcomes={{{outcome!r}: 'immer abwechselnd'}},"))
     create_course(tmp_path)
     cells = "title setup worker-file own who who-run who-outcome close"
-    edit(tmp_path, "01", keep=cells, who=reordered, who_run=[("heavy=30, light=5", "heavy=2, light=1")])
+    edit(tmp_path, "01", keep=cells, who=reordered, who_run=[("[30, 5]", "[2, 1]")])
 
     result = check(broker, tmp_path, "01")
 
@@ -117,7 +117,7 @@ def test_an_adapted_lesson_behaves_like_ours(checked, tmp_path):
         assert "her tasks have already been delivered" not in shown
         assert student.value("sent[-1]") == ("outcome", "Ada 1, 3, 5 und Ben 2, 4, 6")
 
-        student.run("who-run", ("(6,", "(4,"))
+        student.run("who-run", ("* 3", "* 2"))
         shown = student.run("who-outcome")
         assert YOUR_VERSION in shown
         assert "Ada 1 3, Ben 2 4" in shown

@@ -15,7 +15,7 @@ def learner(broker, tmp_path_factory):
 
 
 def test_a_third_worker_gets_every_third_task(learner):
-    edits = [('"Ben"]', '"Ben", "Cleo"]'), ("heavy=30, light=5", "heavy=2, light=1")]
+    edits = [('"Ben"]', '"Ben", "Cleo"]'), ("[30, 5]", "[2, 1]")]
     shown = learner.outcome("who-outcome", {"who-run": edits})
     assert "? Ada 1 4 7, Ben 2 5 8, Cleo 3 6" in shown
     assert YOUR_VERSION in shown
@@ -23,8 +23,8 @@ def test_a_third_worker_gets_every_third_task(learner):
 
 @pytest.mark.night
 def test_workers_that_start_first_share_the_tasks(learner):
-    publish = '    lab.publish("tasks", tasks.equal(20, cost=3))\n'
-    edits = [(publish, ""), ("    run = ", publish.replace("20, cost=3", "6") + "    run = ")]
+    publish = '    lab.publish("tasks", tasks.workload([3] * 20))\n'
+    edits = [(publish, ""), ("    run = ", publish.replace("[3] * 20", "[1] * 6") + "    run = ")]
     assert (
         learner.explained("surprise-outcome", {"surprise-run": edits}, "len(run.ledger.delivered_to('Ben'))")
         == 3
@@ -65,7 +65,7 @@ def test_a_broken_worker_is_diagnosed_and_no_outcome_is_shown(learner, edit, dia
 def test_a_worker_that_runs_but_is_wrong_gets_an_outcome(learner):
     learner.run("worker-file", ('print("sent", body)', 'print("sent", bdy)'))
     try:
-        edits = {"who-run": ("heavy=30, light=5", "heavy=2, light=1")}
+        edits = {"who-run": ("[30, 5]", "[2, 1]")}
         assert learner.explained("who-outcome", edits, "run.facts.still_unacknowledged") == 8
     finally:
         learner.run("worker-file")

@@ -1,14 +1,7 @@
 """The exercises of lesson 01 refuse typical mistakes by what the broker did, and accept right answers."""
 
-import io
-import json
-from unittest import mock
-
-import nbformat
 import pytest
-import requests
 from support.exercise_answers import accepted, refused
-from support.terminal import ROOT
 
 from labkit.exercises import Wrong, lesson_01
 
@@ -121,6 +114,7 @@ def test_a_queue_for_each_service_is_accepted_with_any_routing(right, broker):
 # ---------------------------------------------------------------- share
 
 ADA, BEN = "channel.basic_consume(queue, ada)", "channel.basic_consume(queue, ben)"
+QOS = "channel.basic_qos(prefetch_count=1)"
 PUBLISH = 'for task in tasks:\n        channel.basic_publish("", queue, task)'
 
 
@@ -131,6 +125,9 @@ PUBLISH = 'for task in tasks:\n        channel.basic_publish("", queue, task)'
         ([ADA, PUBLISH, BEN], "delivered 12 tasks to ada and 0 to ben. One of them subscribed too late"),
         ([BEN, ADA, PUBLISH], "ben received the first task"),
         ([ADA, BEN, PUBLISH, PUBLISH], "once"),
+        ([QOS, ADA, BEN, PUBLISH], "prefetch limit keeps 10 tasks in the queue"),
+        ([QOS, PUBLISH, ADA, BEN], "prefetch limit keeps 10 tasks in the queue"),
+        ([QOS, ADA, BEN, "tasks = tasks[:2]", PUBLISH], "Publish each of the 12 tasks once"),
         ([ADA, BEN, PUBLISH, "channel.start_consuming()"], "start_consuming"),
         (['channel.basic_consume("no such queue", ada)'], "NOT_FOUND"),
         ([PUBLISH], "subscribed"),
@@ -160,28 +157,3 @@ def test_polling_is_not_prolonged_on_a_broker_with_the_labs_settings(broker):
     if not broker.can_restart:
         pytest.skip("The lab didn't configure this broker.")
     assert lesson_01.refresh_interval(broker) == 1
-
-
-def test_the_polling_cell_skips_a_channel_that_has_just_closed(monkeypatch):
-    """For such a channel, RabbitMQ 4.2 gives a user who isn't an administrator an empty error 500."""
-    ada = {"consumer_details": [{"consumer_tag": "Ada"}], "messages_unacknowledged": 4}
-    answers = {
-        "api/vhosts/lab/channels": (200, json.dumps([{"name": "closed"}, {"name": "open"}])),
-        "api/channels/closed": (500, ""),
-        "api/channels/open": (200, json.dumps(ada)),
-    }
-
-    def get(url):
-        response = requests.Response()
-        response.status_code, text = answers.pop(url)
-        response.raw = io.BytesIO(text.encode())
-        return response
-
-    monkeypatch.setattr(requests, "get", get)
-    names = {name: mock.Mock() for name in ("lab", "tasks", "time")}
-    names |= {"requests": requests, "api": "api", "vhost": "lab", "options": {}, "refresh": 1}
-    names["time"].monotonic.side_effect = [0, 1, 100]
-    notebook = nbformat.read(ROOT / "notebooks" / "01_round_robin.ipynb", as_version=4)
-    exec(next(cell.source for cell in notebook.cells if cell.id == "api-fetch"), names)
-    assert names["loads"] == {"Ada": {1: 4}}
-    assert answers == {}

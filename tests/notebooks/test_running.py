@@ -20,8 +20,9 @@ ASSERTIONS = {  # code to run at the end of a cell, by notebook and cell ID
         "numbers": "assert max(max(held.values()) - min(held.values()) for _, _, held in unlimited) > 1",
     },
     "01_round_robin": {
-        "api-fetch": "assert sorted(loads) == ['Ada', 'Ben']\n"
-        "assert sum(filter(None, loads['Ada'].values())) > sum(filter(None, loads['Ben'].values()))",
+        "api-plot": "tags = {row['channel_details']['name']: row['consumer_tag'] for row in consumers}\n"
+        "totals = {tags[name]: sum(sample.get(name) or 0 for sample in samples.values()) for name in tags}\n"
+        "assert sorted(totals) == ['Ada', 'Ben'] and totals['Ada'] > totals['Ben'] > 0",
     },
     "ready_for_work": {
         "deploy": "assert ada.exit_code == 0 and [span.worker for span in run.ledger.spans()] == ['Ada']",

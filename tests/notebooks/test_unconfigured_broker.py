@@ -30,13 +30,18 @@ def labs_use_the_strict_broker(strict_broker, monkeypatch):
 @pytest.mark.timeout(300)
 def test_the_plot_of_lesson_01_shows_both_loads_until_they_are_gone(tmp_path):
     with learner_in("01", tmp_path) as learner:
-        learner.outcome("api-fetch")
-        assert learner.value("refresh") == 5
-        loads = learner.value("loads")
+        assert learner.value("lesson_01.refresh_interval(lab.broker)") == 5
+        progress = learner.outcome("api-fetch")
+        learner.run("api-plot", ("plt.show()", "lines = plt.gca().lines"))
+        loads = learner.value(
+            "{line.get_label(): dict(zip(samples, line.get_ydata().tolist())) for line in lines}"
+        )
+    assert progress.split()[-30:] == [str(number) for number in range(1, 31)]
+    assert sorted(loads) == ["Ada", "Ben"]
     busy_until = {}
-    for name in ("Ada", "Ben"):
-        busy_until[name] = max((seconds for seconds, count in loads[name].items() if count), default=0)
-        assert list(loads[name].values())[-1] == 0, loads
+    for name, load in loads.items():
+        busy_until[name] = max((seconds for seconds, count in load.items() if count), default=0)
+        assert list(load.values())[-1] == 0, loads
     assert 0 < busy_until["Ben"] < busy_until["Ada"], loads
 
 
