@@ -85,7 +85,7 @@ STILLS = {
     "05": Still(
         ("unlimited-run", "worker", "prefetch-run"),
         "limited.makespan < unlimited.makespan",
-        chart="charts.loads([unlimited, limited])",
+        chart="charts.loads({'no limit': unlimited, 'prefetch 1': limited})",
     ),
     "05b": Still(
         ("short-run",),

@@ -124,6 +124,7 @@ NAMES = {
     "labkit.exercises.lesson_02": {"lost": "labkit.compat.exercises:lost"},
     "labkit.exercises.lesson_03b": {"impatient": "short_ack_timeout"},
     "labkit.exercises.lesson_04": {"on_call_question": "pager"},
+    "labkit.exercises.lesson_05": {"prefetch_name": "labkit.compat.lesson_05:prefetch_name"},
     "labkit.exercises.lesson_06": {
         "mails": "labkit.compat.lesson_06:mails",
         "now": "labkit.compat.lesson_06:now",

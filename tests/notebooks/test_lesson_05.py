@@ -21,7 +21,7 @@ QOS, CONSUME = "channel.basic_qos(prefetch_count=1)", "channel.basic_consume(que
         ({QOS: "", CONSUME: f"{CONSUME[:-1]}, auto_ack=True); {QOS}"}, "which messages count"),  # both
         ({"count=1": "count=0"}, "got 6 of 6"),
         ({QOS: "channel.connection.channel().basic_qos(prefetch_count=1)"}, "got 6 of 6"),
-        ({"count=1": "count=2"}, "more than one"),
+        ({"count=1": "count=6"}, "A limit of 6 lets one worker hold"),
         ({CONSUME: ""}, "subscribe"),
         ({CONSUME: f"{CONSUME}; channel.start_consuming()"}, "start_consuming"),
         ({CONSUME: 'channel.basic_consume("no such queue", work)'}, "NOT_FOUND"),
@@ -29,6 +29,12 @@ QOS, CONSUME = "channel.basic_qos(prefetch_count=1)", "channel.basic_consume(que
 )
 def test_a_wrong_subscribe_is_refused_by_what_rabbitmq_delivered(changes, said, broker):
     refused(lesson_05.subscribe, variant(lesson_05.subscribe, changes), said)
+
+
+@pytest.mark.parametrize("count", [2, 5])
+def test_any_limit_that_leaves_tasks_for_the_second_worker_is_accepted(count, broker):
+    answer = variant(lesson_05.subscribe, {"count=1": f"count={count}"})
+    accepted(lesson_05.subscribe, answer, f"got {count} of 6 tasks, and the second got {6 - count}")
 
 
 def test_a_limit_for_the_whole_channel_is_accepted(broker):

@@ -7,7 +7,6 @@ from typing import Any
 
 from labkit import tasks
 from labkit.base.machine_load import LoadWatch
-from labkit.base.words import listed
 from labkit.compare import Strategy
 from labkit.exercises.shared.exercise import Function, TooBusy, Wrong, expect
 from labkit.exercises.shared.harness import FunctionTrial, Receiver
@@ -24,16 +23,6 @@ HIGHEST_LOW_PREFETCH = 5
 def low_or_high(prefetch_count: int | None) -> str:
     """Return "low" or "high" for a prefetch count; None and 0 mean no limit."""
     return "low" if prefetch_count and prefetch_count <= HIGHEST_LOW_PREFETCH else "high"
-
-
-def prefetch_name(lab: Lab) -> str:
-    """Return a name for a run, such as "prefetch 1", from the count that its workers really subscribed with."""
-    if any(record.auto_ack for record in lab.ledger.worker_records().values()):
-        return "auto-ack"
-    counts = {subscription.prefetch for subscription in lab.ledger.routing.subscriptions.copy().values()}
-    if not any(counts):
-        return "still no limit" if counts else "your worker"
-    return f"prefetch {listed([str(count) for count in sorted(counts)])}"
 
 
 @texts.exercise
@@ -59,11 +48,21 @@ def subscribe(answer: Function) -> str:
         )
         if subscribed.automatic:
             why += " Also, which messages count toward the limit?"
-    else:
-        why = "The limit is set in time, but it counts unacknowledged messages, and this worker has none. Why not?"
-    expect(held < 6, f"{counts} {why}")
-    expect(held <= 1, f"{counts} The first worker shouldn't get more than one task at a time.")
-    expect(done == 5, f"{counts} The second worker should get all the remaining tasks.")
+        raise Wrong(f"{counts} {why}")
+    expect(
+        not subscribed.automatic,
+        f"{counts} The limit is set in time, but it counts unacknowledged messages, and this worker has none."
+        " Why not?",
+    )
+    expect(
+        subscribed.prefetch < 6,
+        f"{counts} A limit of {subscribed.prefetch} lets one worker hold the whole backlog. Choose a lower one.",
+    )
+    expect(done and held + done == 6, f"{counts} The second worker should get all the remaining tasks.")
+    if held > 1:
+        return (
+            f"{counts} The limit works. With prefetch_count=1, no task would have to wait for a busy worker."
+        )
     return f"{counts} RabbitMQ no longer delivers to a busy worker."
 
 
