@@ -11,6 +11,7 @@ from labkit.base.log import ignoring
 from labkit.errors import UsageError
 from labkit.exercises import Exercise, Mark
 from labkit.exercises.lesson_08.incidents import Incident
+from labkit.exercises.shared.solution_files import solution_files
 from labkit.lesson.cell_names import names_in
 
 
@@ -51,6 +52,11 @@ def _has_complete_solution(exercise: Exercise) -> bool:
 
 def _solved(exercise: Exercise, argument: str, variables: dict[str, Any]) -> object:
     """Return the answer that the solution defines. The notebook's own function may have been renamed."""
+    if sources := solution_files(exercise.solution_code):
+        names: list[str] = eval(argument, variables)
+        for file, source in zip(names, sources.values(), strict=True):
+            Path(file).write_text(source, encoding="utf-8")
+        return names
     if exercise.takes_file:
         name: str = eval(argument, variables)
         Path(name).write_text(exercise.solution_code, encoding="utf-8")

@@ -9,7 +9,9 @@ NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))
 NUMBERED = [path for path in NOTEBOOKS if path.name[:2].isdigit()]
 # It builds one program without labkit, so it has no predictions, self-checks or independent sections.
 BUILD_LESSON = FOLDER / "05c_build_the_lab_yourself.ipynb"
-LESSONS = [path for path in NUMBERED if path != BUILD_LESSON]
+# It is one long exercise, so it has no predictions, self-checks or Deeper sections.
+FINALE = FOLDER / "05a_write_your_own_worker.ipynb"
+LESSONS = [path for path in NUMBERED if path not in (BUILD_LESSON, FINALE)]
 LECTURE = FOLDER / "lecture.ipynb"
 WITH_PREDICTIONS = [*LESSONS, LECTURE]
 

@@ -26,7 +26,7 @@ from labkit.errors import LabError
 from labkit.exercises.shared.learner_errors import describe_error, raised_by
 from labkit.exercises.shared.starter_code import is_starter_code
 from labkit.lesson import card, folded, html_lines, votes
-from labkit.lesson.cards import ANNOUNCED
+from labkit.lesson.cards import ANNOUNCED, Passage
 
 Function = Callable[..., object]  # that a learner wrote
 COLLECTION = re.compile(r"\w+ = ([\[{])")  # a solution that is a list or a dictionary
@@ -56,6 +56,21 @@ class TooBusy(Exception):
 
 class CheckError(LabError):
     """The check itself failed, so the answer hasn't been graded. ``__cause__`` is the original error."""
+
+
+class Feedback(str):
+    """A checker's message that has its own HTML, and a ``score`` such as "4 of 6" for the card's title."""
+
+    markup = ""
+    score = ""
+
+    @classmethod
+    def of(cls, passage: Passage, score: str) -> Feedback:
+        """Return the passage's text, with its HTML and the score attached."""
+        feedback = cls(passage.text)
+        feedback.markup = passage.markup
+        feedback.score = score
+        return feedback
 
 
 def expect(condition: object, sentence: str) -> None:
@@ -156,7 +171,7 @@ class Exercise:
             )
             result = Graded(Mark.NOT_ATTEMPTED, message)
         except Wrong as error:
-            result = Graded(Mark.WRONG, str(error))
+            result = Graded(Mark.WRONG, _message_of(error))
         except TooBusy as error:
             message = f"{error} But {TOO_BUSY} whether your answer is the cause. Close other programs and check again."
             return self._show(Graded(Mark.NOT_ATTEMPTED, message), "neutral", "○ Not graded")
@@ -176,7 +191,11 @@ class Exercise:
 
     def _show(self, result: Graded, style: str, word: str) -> Graded:
         text = f"{word} – {self.title}"
-        markup = card(style, html.escape(text), html_lines(result.message))
+        content = html_lines(result.message)
+        if isinstance(result.message, Feedback):
+            text += f" ({result.message.score})"
+            content = result.message.markup
+        markup = card(style, html.escape(text), content)
         show(f"{text}\n{result.message}", markup, ANNOUNCED)
         return result
 
@@ -212,6 +231,14 @@ class Exercise:
 
     def __repr__(self) -> str:
         return f"<Exercise {self.title!r}: .check(answer), .hint(1…{len(self.hints)}), .solution()>"
+
+
+def _message_of(error: Wrong) -> str:
+    """Return the error's message. ``str`` would turn a ``Feedback`` into a plain string."""
+    match error.args:
+        case (Feedback() as feedback,):
+            return feedback
+    return str(error)
 
 
 def _is_stub(answer: Any) -> bool:

@@ -1,0 +1,145 @@
+"""Wait for a worker to finish its tasks, and say what happened to a task that it didn't finish."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+
+from labkit.base.words import called, duration, plural
+from labkit.exercises.lesson_05a.failures import Failure
+from labkit.exercises.lesson_05a.specification import QUEUE
+from labkit.exercises.lesson_05a.stand_in_store import BEGUN
+from labkit.exercises.lesson_05a.workbench import PublishedTask, Workbench
+from labkit.judge.tapped_program import TappedProgram
+from labkit.judge.task_log import TriedTask
+from labkit.tap import amqp_events
+
+MAX_DELIVERIES = 10  # of one task; more than that is a loop
+LOOP_SECONDS = 1.0  # for which a loop may run, so that the learner sees how fast it spins
+MAX_QUOTED = 100  # characters of a call's arguments
+
+
+def expect_saved(
+    bench: Workbench, worker: TappedProgram, tasks: Sequence[PublishedTask], situation: str = ""
+) -> None:
+    """Wait until each task's result is saved and its message acknowledged, or raise Failure.
+
+    ``situation`` is a sentence that comes before the evidence.
+    """
+
+    def unfinished() -> list[PublishedTask]:
+        return [task for task in tasks if not _is_done(bench, task)]
+
+    def is_decided() -> bool:
+        remaining = unfinished()
+        is_hopeless = any(
+            _is_discarded(worker, task.history) or has_looped(task.history) for task in remaining
+        )
+        return not remaining or is_hopeless or has_stopped(worker)
+
+    bench.wait_until(is_decided)
+    if remaining := unfinished():
+        # A task that is stuck or looping holds up those behind it.
+        task = max(remaining, key=lambda candidate: len(candidate.history.deliveries))
+        raise failure_of(bench, worker, task, situation)
+
+
+def failure_of(bench: Workbench, worker: TappedProgram, task: PublishedTask, situation: str = "") -> Failure:
+    """Return the failure that says what happened to an unfinished task."""
+    evidence, lesson = _fate(bench, worker, task)
+    return Failure(f"{situation} {evidence}".strip(), output=bench.complaint(worker), lesson=lesson)
+
+
+def _is_done(bench: Workbench, task: PublishedTask) -> bool:
+    is_acknowledged = task.history.acknowledged or is_automatic(task.history)
+    return is_acknowledged and bool(bench.store.calls_for(task.calculation))
+
+
+def _is_discarded(worker: TappedProgram, history: TriedTask) -> bool:
+    return history.rejected and not has_delay_queue(worker)
+
+
+def is_automatic(history: TriedTask) -> bool:
+    """Return True if the task was delivered to a consumer with ``auto_ack=True``."""
+    return any(delivery.automatic for delivery in history.deliveries)
+
+
+def has_delay_queue(worker: TappedProgram) -> bool:
+    """Return True if the worker has declared a queue from which a rejected task may come back later."""
+    return any(declared.settings.delays for declared in worker.wire.all(amqp_events.QueueDeclared))
+
+
+def has_looped(history: TriedTask) -> bool:
+    """Return True if a task is in a loop, and that has run for long enough to report."""
+    if len(history.deliveries) <= MAX_DELIVERIES:
+        return False
+    return time.perf_counter() - history.deliveries[0].time > LOOP_SECONDS
+
+
+def has_stopped(worker: TappedProgram) -> bool:
+    """Return True if the worker has exited, or RabbitMQ has closed its channel."""
+    return worker.ended or bool(worker.wire.refusal())
+
+
+def describe_stop(worker: TappedProgram) -> str:
+    """Return a sentence on why a worker that ``has_stopped`` has done so."""
+    refusal = worker.wire.refusal()
+    if "delivery tag" in refusal:
+        return (
+            f"RabbitMQ closed the worker's channel ({refusal}). Answer each delivery exactly once, and not at all"
+            " with `auto_ack=True`."
+        )
+    if refusal:
+        return f"RabbitMQ closed the worker's channel ({refusal})."
+    return "The worker exited, but it should keep running."
+
+
+def describe_loop(history: TriedTask, subject: str) -> str:
+    """Return a sentence on how often a task was delivered."""
+    deliveries = list(history.deliveries)
+    seconds = duration(deliveries[-1].time - deliveries[0].time)
+    times = plural(len(deliveries), "time")
+    return f"The worker kept sending {subject} back, so RabbitMQ delivered it {times} in {seconds}."
+
+
+def _fate(bench: Workbench, worker: TappedProgram, task: PublishedTask) -> tuple[str, str]:
+    """Return what happened to an unfinished task, and the lesson about that ("" for the item's own)."""
+    history = task.history
+    subject = f"the task `{task.calculation}`"
+    is_saved = bool(bench.store.calls_for(task.calculation))
+    if has_stopped(worker):
+        return describe_stop(worker), ""
+    if len(history.deliveries) > MAX_DELIVERIES:
+        return describe_loop(history, subject), ""
+    if history.rejected:
+        return f"The worker rejected {subject} with `requeue=False`, although the task is valid.", ""
+    if is_automatic(history):
+        return (
+            f"With `auto_ack=True`, RabbitMQ deleted {subject} on delivery, but its result was never saved.",
+            "",
+        )
+    if history.acknowledged:
+        return f"The worker acknowledged {subject}, but its result was never saved.{_stray_call(bench)}", ""
+    if history.held and is_saved:
+        return f"The worker saved the result of {subject}, but never acknowledged it.", "03"
+    if history.held and not bench.store.calls_for(task.calculation, BEGUN):
+        return (
+            f"The worker received {subject}, but neither saved its result nor answered.{_stray_call(bench)}",
+            "",
+        )
+    if history.held:
+        return f"The worker never acknowledged or rejected {subject}, so the task is stuck.", ""
+    if history.deliveries:
+        return f"The worker sent {subject} back, and still hadn't finished it when time ran out.", ""
+    if waiting := bench.ready_count():
+        return f"The worker stalled, with {plural(waiting, 'task')} still waiting in the queue.", ""
+    return f"The worker never received {subject}, and the task is no longer in `{QUEUE}`.", ""
+
+
+def _stray_call(bench: Workbench) -> str:
+    """Return a sentence that quotes a call of ``save_result`` for no known task; "" if there is none."""
+    for call in bench.store.calls():
+        if not any(calculation.is_named_in(call.task) for calculation in bench.calculations):
+            arguments = called(f"{call.task}, {call.result}", MAX_QUOTED)
+            return f" It called `save_result({arguments})`, but the first argument should be the whole task."
+    return ""
