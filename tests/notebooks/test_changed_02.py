@@ -1,5 +1,7 @@
 """Lesson 02 gives a true answer when the learner changes an experiment."""
 
+import re
+
 import pytest
 from support.changed_lessons import learner_in
 
@@ -47,7 +49,16 @@ def test_a_prefetch_limit_leaves_the_backlog_in_the_queue(learner):
     assert "499 tasks" in shown
 
 
-def test_with_manual_acks_the_tasks_return_to_the_queue(learner):
+def test_the_edits_that_try_it_suggests_leave_the_unfinished_tasks_in_the_queue(learner):
+    setting, ack = re.findall(r"`(auto_ack=.+?|channel\..+?)`", learner.cell("try").source)
+    last_line = 'print("sent", body)'
+    learner.run("worker-file", ("auto_ack=True", setting), (last_line, f"{last_line}\n    {ack}"))
+    counts = learner.explained("kill-outcome", {}, "run.counts.done, run.counts.waiting, run.counts.lost")
+    learner.run("worker-file")
+    assert counts == (2, 8, 0)
+
+
+def test_without_any_ack_all_the_tasks_return_to_the_queue(learner):
     learner.run("worker-file", ("auto_ack=True", "auto_ack=False"))
     edits = {"kill-run": ("equal(10, cost=15)", "growing(10, 0, 30)")}
     waiting = learner.explained("kill-outcome", edits, "run.counts.waiting")
