@@ -62,13 +62,13 @@ STILLS = {
     "02": Still(
         ("worker-file", "kill-run"),
         "run.counts.lost == 8",
-        landmark="crashed",
+        landmark="killed",
         offsets={"Just before Ben is killed": -0.2, "Just afterward": 1.5},
     ),
     "03": Still(
         ("worker", "kill"),
         "run.ledger.worker_records()['Ada'].redelivered == 3",
-        landmark="crashed",
+        landmark="killed",
         offsets={"Just before Ben is killed": -0.2, "Just afterward": 0.3},
     ),
     "03b": Still(
