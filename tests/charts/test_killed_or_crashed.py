@@ -25,9 +25,5 @@ def test_the_word_for_a_dead_worker_depends_on_what_the_lab_did(action, said, no
     runs = [Run(name, ledger, crowd(7).loads) for name in ("first", "second")]
     totals = charts.comparison_charts(runs)["Tasks per worker"]
     for chart in (charts.timeline(runs[0]), charts.timeline(runs), charts.loads(runs[0]), totals()):
-        text = " ".join(
-            [
-                *words(chart),
-            ]
-        )
+        text = " ".join([*words(chart), chart.sentence])
         assert said in text and not_said not in text, text
