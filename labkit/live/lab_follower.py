@@ -46,6 +46,8 @@ class LabFollower:
         self._observer.wait_for_answers()
         self.read()
         self._observer.wait_for_answers()
+        if self._asks_broker:
+            self._observer.check_result(restarts=self.state.restarts)
 
     def mark_time(self) -> float:
         """Return the ledger's time, and make it the moment that ``task_pace`` is about."""

@@ -4,21 +4,25 @@ from __future__ import annotations
 
 import re
 import threading
+import time
 from collections import defaultdict
+from collections.abc import Callable
+from functools import partial
 
 from labkit.base.log import ignoring
 from labkit.errors import LabError, QueueMissingError
 from labkit.lab import Lab
-from labkit.ledger import Kind, Outcome
 from labkit.ledger.fate import never_existed
 from labkit.live.observations import DeclaredQueue, Report, observations_of
 from labkit.live.program_output import ProgramOutput
+from labkit.live.restart_check import RestartCheck
 from labkit.management.topology import Topology
 
 REPORT = re.compile(r"^(started|redelivered|sent) (.+?) *$", re.MULTILINE)
 # A worker's main thread prints this while its callback is already at work, so it can land in the middle of a report.
 PROMPT = re.compile(r"Waiting for tasks\..*\n")
 ANSWER_TIMEOUT = 3.0  # seconds that the last picture waits for the broker's answers
+RECHECK_INTERVAL = 1.0  # seconds between two counts while tasks are unaccounted for after a restart
 OVERFLOWED = "overflowed"  # stands for the output of a program that printed more than the lab keeps
 
 
@@ -41,7 +45,9 @@ class LabObserver:
         self._queues_asked = 0
         self._tasks_routed = 0
         self._existing_queues: set[str] = set()
+        self._restart_check = RestartCheck(lab, self.ledger)
         self._restarts_checked = 0
+        self._recheck_due = 0.0  # monotonic
         self._asking: threading.Thread | None = None
 
     def read_output(self) -> bool:
@@ -116,19 +122,39 @@ class LabObserver:
             return
         if restarts > self._restarts_checked:
             self._restarts_checked = restarts
-            question = self._check_survivors
+            self._ask(self._check_survivors)
         elif len(self._seen.queues) > self._queues_asked:
             self._queues_asked = len(self._seen.queues)
-            question = self._read_settings
-        else:
+            self._ask(self._read_settings)
+        elif self._needs_recheck():
+            self._ask(self._check_survivors)
+
+    def _needs_recheck(self) -> bool:
+        """Return True if missing tasks may have turned up: a quorum queue seems empty until it has elected a leader."""
+        if self._experiment.stopped or not self._seen.unaccounted_after_restart:
+            return False
+        return time.monotonic() > self._recheck_due
+
+    def check_result(self, *, restarts: int) -> None:
+        """After a restart, count the queues for the last picture, unless ``Lab.finish`` has done that."""
+        if not restarts or self._experiment.stopped:
             return
+        if self.wait_for_answers():
+            self._ask(partial(self._check_survivors, final=True))
+            if self.wait_for_answers():
+                return
+        self._restart_check.give_up()
+
+    def _ask(self, question: Callable[[], None]) -> None:
         self._asking = threading.Thread(target=question, name="live view asks the broker", daemon=True)
         self._asking.start()
 
-    def wait_for_answers(self) -> None:
-        """Wait until the broker has answered, for at most ``ANSWER_TIMEOUT``."""
-        if self._asking is not None:
-            self._asking.join(ANSWER_TIMEOUT)
+    def wait_for_answers(self) -> bool:
+        """Wait until the broker has answered, for at most ``ANSWER_TIMEOUT``. Return False if it hasn't."""
+        if self._asking is None:
+            return True
+        self._asking.join(ANSWER_TIMEOUT)
+        return not self._asking.is_alive()
 
     def _read_settings(self) -> None:
         topology = Topology.of(self._lab.broker)
@@ -140,41 +166,7 @@ class LabObserver:
                 self._seen.queues[name] = DeclaredQueue(queue.durable, targets, queue.delays)
         self.answers += 1
 
-    def _check_survivors(self) -> None:
-        """Compare each queue's depth with the tasks that were waiting in it when the broker went down."""
-        ledger = self.ledger
-        went_down = ledger.downtimes()[-1][0]
-        published_since = {
-            event.task_id for event in ledger.events({Kind.PUBLISHED}) if event.time > went_down
-        }
-        for queue in list(self._seen.queues):
-            with ignoring(LabError):
-                try:
-                    ready, consumers = self._lab.depth(queue)
-                except QueueMissingError:
-                    ready = consumers = 0
-                    self._seen.gone_in_restart.setdefault(queue, ledger.now())
-                # With a consumer the depth is a moving target. Lab.finish then finds out what was lost.
-                if not consumers:
-                    self._record_losses(queue, ready, published_since)
+    def _check_survivors(self, *, final: bool = False) -> None:
+        self._restart_check.count(final=final)
+        self._recheck_due = time.monotonic() + RECHECK_INTERVAL
         self.answers += 1
-
-    def _record_losses(self, queue: str, ready: int, published_since: set[str | None]) -> None:
-        """Record the lost tasks if the depth shows which ones they are: all of them, or the transient ones."""
-        routing = self.ledger.routing
-        lost = self._seen.lost_in_restart
-        waiting = {
-            number: task_id
-            for number, (task_id, outcome) in enumerate(self.ledger.outcomes().items())
-            if outcome in (Outcome.WAITING, Outcome.UNKNOWN)
-            and routing.queue_of.get(task_id) == queue
-            and number not in lost
-        }
-        at_risk = [number for number, task_id in waiting.items() if task_id not in published_since]
-        transient = [number for number in at_risk if waiting[number] in routing.transient]
-        # If persistent messages are missing from a durable queue, a client may just have fetched them.
-        was_deleted = queue in self._seen.gone_in_restart or self._seen.queues[queue].durable is False
-        for candidates in (at_risk, transient) if was_deleted else (transient,):
-            if len(candidates) == len(waiting) - ready:
-                lost.update(dict.fromkeys(candidates, self.ledger.now()))
-                return

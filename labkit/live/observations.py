@@ -39,6 +39,8 @@ class Observations:
     printed: dict[str, str] = field(default_factory=dict)  # the output that was read, by program
     lost_in_restart: dict[int, float] = field(default_factory=dict)  # when it was noticed, by task number
     gone_in_restart: dict[str, float] = field(default_factory=dict)  # the same by queue
+    # The same for tasks that the latest count didn't find, and that may not be lost
+    unaccounted_after_restart: dict[int, float] = field(default_factory=dict)
     unroutable: set[int] = field(
         default_factory=set
     )  # tasks that were published to a queue that didn't exist

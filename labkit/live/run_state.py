@@ -244,6 +244,11 @@ class RunState(TaskStates):
         return account_of(RunFacts(shown, about), sightings)
 
     @property
+    def has_final_count(self) -> bool:
+        """True once ``Lab.finish`` has counted the queues, and recorded which tasks are missing."""
+        return self._whole_ledger.depths is not None
+
+    @property
     def all_finished(self) -> bool:
         """Return True if tasks were published, and none is waiting or with a worker."""
         return bool(self.state) and not any(self.state.count(place) for place in (WAITING, IN_FLIGHT))

@@ -44,10 +44,9 @@ class TaskLocations:
         self._now = now
         self._final = final
         self.sightings = Sightings(programs=set(state.observations.programs))
-        for task, noticed in list(state.observations.lost_in_restart.items()):
-            was_queued = task < len(state.state) and state.state[task] in (WAITING, UNKNOWN)
-            if noticed <= now and was_queued and task not in state.last_refusal:
-                self.sightings.places[task] = LOST
+        if not state.has_final_count:
+            self._move_from_queue(state.observations.unaccounted_after_restart, UNKNOWN)
+        self._move_from_queue(state.observations.lost_in_restart, LOST)
         for task in state.observations.unroutable.copy():
             if task < len(state.state) and state.state[task] == WAITING and not state.times_delivered[task]:
                 self.sightings.places[task] = UNROUTABLE
@@ -57,6 +56,14 @@ class TaskLocations:
             if self._work_is_seen(worker, log):
                 self.sightings.observed.add(worker.name)
         self.tally = Tally((bytes(state.state), bytes(state.times_done)), state.last_refusal, self.sightings)
+
+    def _move_from_queue(self, noticed_at: dict[int, float], place: int) -> None:
+        """Set the place of tasks that were found to be missing, unless a worker has received them after all."""
+        state = self._state
+        for task, noticed in list(noticed_at.items()):
+            was_queued = task < len(state.state) and state.state[task] in (WAITING, UNKNOWN)
+            if noticed <= self._now and was_queued and task not in state.last_refusal:
+                self.sightings.places[task] = place
 
     def in_doubt(self) -> list[int]:
         """Return the tasks whose producer got no answer. Each of them also has a place, such as its queue."""
