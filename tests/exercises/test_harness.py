@@ -100,6 +100,7 @@ SWALLOWED = "try: channel.basic_ack()\n        except Exception: channel.basic_a
     ("changes", "message"),
     [
         ({CONSUME: f"channel.basic_qos(1); {CONSUME}"}, "basic_qos(prefetch_count=1)"),
+        ({CONSUME: f"channel.queue_declare(queue, True); {CONSUME}"}, "is passive"),
         ({ACK: "channel.basic_ack()"}, "which message you mean"),
         ({ACK: SWALLOWED}, "which message you mean"),
         ({ACK: "channel.basic_ack(method)"}, "the whole method object"),

@@ -79,7 +79,8 @@ def serve(answer: Function) -> str:
         queue = lab.queue("orders")
         _publish(lab, queue, _BEFORE_RESTART)
         worker = trial.start(connect, queue, work)
-        trial.wait_until(lambda: len(served) >= _INTERRUPTED or worker.ended, WORK_TIMEOUT)
+        trial.wait_until(lambda: len(served) >= _INTERRUPTED or worker.ended or program.errors, WORK_TIMEOUT)
+        trial.expect_no_mistaken_argument()
         worker.raise_error()
         expect(not worker.ended, "serve(…) returned while orders were still waiting. It should keep running.")
         few = (

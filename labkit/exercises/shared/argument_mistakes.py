@@ -6,21 +6,32 @@ pika accepts them all. What follows is a closed channel or connection, with an e
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit.exercises.shared.exercise import Wrong
 
-METHODS = ("basic_qos", "basic_ack", "basic_nack", "basic_reject")
+METHODS = ("basic_qos", "basic_ack", "basic_nack", "basic_reject", "queue_declare")
 
 
-def check_arguments(channel: Any, on_mistake: Callable[[Wrong], None]) -> None:
-    """Make the channel's methods raise Wrong, with an explanation, when they are called with a mistaken argument.
+class ArgumentMistake(Wrong):
+    """A channel's method was called with a mistaken argument."""
+
+
+def check_arguments(connection: Any, on_mistake: Callable[[Wrong], None]) -> None:
+    """Make the connection's channels raise Wrong, with an explanation, when a method gets a mistaken argument.
 
     ``on_mistake`` gets the error first, because the learner's own ``except Exception`` might swallow it.
     """
-    for name in METHODS:
-        setattr(channel, name, _checked(name, getattr(channel, name), on_mistake))
+    open_channel = connection.channel
+
+    def checked_channel(*positional: Any, **named: Any) -> Any:
+        channel = open_channel(*positional, **named)
+        for name in METHODS:
+            setattr(channel, name, _checked(name, getattr(channel, name), on_mistake))
+        return channel
+
+    connection.channel = checked_channel
 
 
 def _checked(
@@ -34,14 +45,30 @@ def _checked(
         except TypeError:
             # Python's own error for this call names the method and the argument.
             return method(*positional, **named)
-        explanation = _qos_mistake(arguments) if name == "basic_qos" else _tag_mistake(name, arguments)
+        if name == "queue_declare":
+            explanation = _declare_mistake(positional)
+        elif name == "basic_qos":
+            explanation = _qos_mistake(arguments)
+        else:
+            explanation = _tag_mistake(name, arguments)
         if explanation:
-            mistake = Wrong(explanation)
+            mistake = ArgumentMistake(explanation)
             on_mistake(mistake)
             raise mistake
         return method(*positional, **named)
 
     return checked
+
+
+def _declare_mistake(positional: Sequence[Any]) -> str:
+    """Return what is wrong with these positional arguments of queue_declare, or ""."""
+    if len(positional) < 2 or not positional[1]:
+        return ""
+    return (
+        "The second argument of queue_declare is passive, not durable. A passive declaration never creates the queue,"
+        " and fails with error 404 if the queue doesn't exist. Use a keyword argument, as in"
+        " queue_declare(queue, durable=True)."
+    )
 
 
 def _qos_mistake(arguments: Mapping[str, Any]) -> str:

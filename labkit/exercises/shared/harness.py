@@ -22,7 +22,7 @@ from labkit.base.waiting import becomes_true
 from labkit.brokers.connection import quiet_pika
 from labkit.clients.connection_classes import DIFFERENCE
 from labkit.errors import ResourceAlarmError
-from labkit.exercises.shared.argument_mistakes import check_arguments
+from labkit.exercises.shared.argument_mistakes import ArgumentMistake, check_arguments
 from labkit.exercises.shared.call_answer import ANSWER_TIMEOUT, Call, call_function
 from labkit.exercises.shared.channels import is_for_blocking
 from labkit.exercises.shared.exercise import CheckError, Function, Wrong, expect
@@ -190,13 +190,14 @@ class FunctionTrial:
         """Return a new connection through the tap, of the kind that the function is written for."""
         quiet_pika()
         kind: Any = pika.BlockingConnection if self.blocking else pika.Connection
-        self.program.connections.append(kind(self.tap.parameters))
-        return self.program.connections[-1]
+        connection = kind(self.tap.parameters)
+        self.program.connections.append(connection)
+        check_arguments(connection, self.program.errors.append)
+        return connection
 
     def channel(self) -> Any:
         """Return a channel on a new connection, which records its callbacks' errors and refuses start_consuming()."""
         channel = self.connect().channel()
-        check_arguments(channel, self.program.errors.append)
         basic_consume = channel.basic_consume
 
         def consume(queue: str, on_message_callback: Any, *more: Any, **settings: Any) -> str:
@@ -247,10 +248,19 @@ class FunctionTrial:
 
         Raises Wrong if it raises an error, does not return, or has its channel closed by RabbitMQ.
         """
-        result = call_function(self.function, *arguments, timeout=timeout)
+        try:
+            result = call_function(self.function, *arguments, timeout=timeout)
+        finally:
+            self.expect_no_mistaken_argument()
         self._flush()
         self._expect_no_refusal()
         return result
+
+    def expect_no_mistaken_argument(self) -> None:
+        """Raise Wrong if the function has passed a mistaken argument to a channel, even if it caught the error."""
+        for error in self.program.errors:
+            if isinstance(error, ArgumentMistake):
+                raise error
 
     def _flush(self) -> None:
         """Ask RabbitMQ something on each channel, and wait for the answer.
