@@ -56,6 +56,13 @@ DECLARE = "channel.queue_declare(queue, durable=True)"
 # Some brokers have another default type.
 CLASSIC = {"durable=True": 'durable=True, arguments={"x-queue-type": "classic"}'}
 QUORUM = {"durable=True": 'durable=True, arguments={"x-queue-type": "quorum"}'}
+PASSIVE = "channel.queue_declare(queue, True)"
+CONSUME = "channel.basic_consume(queue, work)"
+
+
+def keep_with(arguments):
+    return keep({"durable=True": f"durable=True, arguments={arguments}"})
+
 
 # ---------------------------------------------------------------- serve
 
@@ -230,6 +237,12 @@ def test_the_verdict_is_the_same_on_a_broker_that_the_lab_cannot_restart(broker,
     assert said in result.message
 
 
+@pytest.mark.parametrize("right", [keep({"durable=True": "False, True"}), keep_with({"x-max-priority": 5})])
+def test_other_declarations_that_keep_the_orders_are_accepted(broker, no_restart, monkeypatch, right):
+    monkeypatch.setattr(type(broker), "can_restart", False)
+    accepted(lesson_04.keep, right, "All 20")
+
+
 def test_the_emails_that_were_sent_twice_are_read_from_the_workers_output():
     output = (
         "Waiting for tasks.\nstarted b'task 1 .'\nsent b'task 1 .'\nreconnecting after AMQPConnectionError: x\n"
@@ -258,7 +271,19 @@ def test_the_emails_that_were_sent_twice_are_read_from_the_workers_output():
         (lesson_04.keep, keep(QUORUM | {"queue, order,": "queue, orders[0],"}), "1 of the 20"),
         (lesson_04.keep, keep({"in orders": "in []"}), "0 messages"),
         (lesson_04.keep, keep({"in orders": "in orders * 2"}), "40 messages"),
-        (lesson_04.keep, keep({"durable=True": "durable=True, exclusive=True"}), "before any restart"),
+        (lesson_04.keep, keep({"durable=True": "durable=True, exclusive=True"}), "exclusive=True"),
+        (lesson_04.keep, keep({"durable=True": "durable=True, auto_delete=True"}), "auto_delete=True"),
+        (lesson_04.keep, keep_with({"x-expires": 600_000}), "x-expires"),
+        (lesson_04.keep, keep_with({"x-message-ttl": 600_000}), "x-message-ttl"),
+        (lesson_04.keep, keep_with({"x-max-length": 5}), "x-max-length,"),
+        (lesson_04.keep, keep_with({"x-max-length-bytes": 1000}), "x-max-length-bytes"),
+        (lesson_04.keep, keep_with({"x-queue-type": "quorum", "x-delivery-limit": 0}), "x-delivery-limit"),
+        (lesson_04.keep, keep_with({"x-queue-type": "stream"}), "A stream"),
+        (lesson_04.keep, keep({"delivery_mode=2": 'delivery_mode=2, expiration="600000"'}), "expiration"),
+        (lesson_04.keep, keep({"durable=True": "True"}), "is passive"),
+        (lesson_04.keep, keep({DECLARE: f"try: {PASSIVE}\n    except Exception: pass"}), "is passive"),
+        (lesson_04.serve, serve({CONSUME: f"{PASSIVE}; {CONSUME}"}), "is passive"),
+        (lesson_04.deliver, deliver({CONFIRM: f"{PASSIVE}; {CONFIRM}"}), "is passive"),
         (lesson_04.keep, keep({DECLARE: ""}), "before any restart"),
         (lesson_04.serve, serve({"while True:": "if False:"}), "still waiting"),
         (

@@ -12,6 +12,7 @@ from pika.spec import RESOURCE_LOCKED
 from labkit.base.waiting import becomes_true
 from labkit.base.words import listed, plural
 from labkit.errors import BrokerError, QueueMissingError
+from labkit.exercises.lesson_04.lasting_orders import expect_lasting_orders
 from labkit.exercises.lesson_04.reconnecting import ORDERS, open_lab, order_names, restart_broker
 from labkit.exercises.lesson_04.reconnecting import deliver as deliver
 from labkit.exercises.lesson_04.reconnecting import serve as serve
@@ -67,6 +68,7 @@ def keep(answer: Function) -> str:
             except Wrong:
                 expect(TRANSIENT_QUEUES not in trial.wire.refusal(), NOT_DURABLE_AND_REFUSED)
                 raise
+            expect_lasting_orders(trial.wire, queue)
         _expect_all_published(lab, queue)
         settings = lab.management.queue(queue)
         # There is no need to make the learner wait for a restart to find these mistakes.
@@ -111,10 +113,7 @@ def _expect_all_published(lab: Lab, queue: str) -> None:
         becomes_true(lambda: lab.depth(queue)[0] >= len(ORDERS), ARRIVAL_TIMEOUT, poll=0.1)
         ready, _ = lab.depth(queue)
     except QueueMissingError:
-        raise Wrong(
-            "The queue was missing after your connection closed, even before any restart. Make sure you"
-            " declare it, and that it's neither exclusive nor auto-delete."
-        ) from None
+        raise Wrong("The queue was missing even before any restart. Make sure you declare it.") from None
     except BrokerError as error:
         # Only an exclusive queue is the learner's mistake.
         if error.reply_code != RESOURCE_LOCKED:
