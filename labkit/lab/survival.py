@@ -108,6 +108,7 @@ def combinations(
 ) -> dict[str, tuple[bool, int]]:
     """Begin a new experiment, and return every combination of the two settings, each under its own queue name.
 
+    None of these queues exists yet, and the lab deletes the ones that you declare when it closes.
     Non-durable queues are left out, with a printed note, if this RabbitMQ refuses them, as 4.3 does by default.
     """
     lab.begin()
@@ -115,7 +116,11 @@ def combinations(
     if not all(settings) and not _allows_non_durable_queues(lab):
         print("This broker doesn't allow non-durable queues, so the experiment leaves them out.")
         settings = [setting for setting in settings if setting]
-    return {f"emails-{number}": pair for number, pair in enumerate(product(settings, delivery_mode), 1)}
+    queues = {f"emails-{number}": pair for number, pair in enumerate(product(settings, delivery_mode), 1)}
+    for queue in queues:
+        # An earlier run may have left the queue with messages, or with other settings.
+        lab.delete(lab.name(queue))
+    return queues
 
 
 def _allows_non_durable_queues(lab: Lab) -> bool:
@@ -161,6 +166,8 @@ def count(lab: Lab, queues: Iterable[str]) -> Census:
     messages = {}
     for name in queues:
         queue = lab.management.queue(name)
+        # If a program has declared the queue, ``Lab.finish`` wouldn't otherwise count it.
+        lab._experiment.use(name)
         kinds[name] = "quorum" if queue.type == "quorum" else f"{_durability(queue.durable)} classic"
         messages[name] = _count_by_kind(lab, name) or Counter()
     return Census(kinds, messages, lab.ledger)

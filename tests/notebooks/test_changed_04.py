@@ -36,13 +36,33 @@ def test_the_result_describes_the_queues_and_messages_as_they_really_were(learne
 
 
 def test_quorum_queues_keep_both_kinds_of_message(learner):
-    shown = learner.outcome("restart-outcome", {"restart-run": ("durable=durable", 'type="quorum"')})
+    edit = ("durable=durable", 'durable=True, arguments={"x-queue-type": "quorum"}')
+    shown = learner.outcome("restart-outcome", {"restart-run": edit})
     assert len(re.findall(r"Quorum queue, \w+ messages: (\d+) of \1 ", shown)) == 2
 
 
 def test_a_kill_loses_the_transient_messages_too(learner):
     shown = learner.outcome("restart-outcome", {"restart-run": ("restart_broker", "kill_broker")})
     assert "Durable queue, transient messages: 0 of 5" in shown
+
+
+def test_after_a_kill_the_picture_shows_only_the_survivors_as_queued(learner):
+    picture = learner.outcome("restart-run", {"restart-run": ("restart_broker", "kill_broker")})
+    queued = re.findall(r"(\d+) (?:was|were) still queued", picture)
+    assert sum(map(int, queued)) == learner.value("sum(result.kept or 0 for result in survived.values())")
+
+
+def test_finish_counts_the_queues_that_the_cell_declared(learner):
+    edit = ("lab.restart_broker()", "lab.restart_broker(); run = lab.finish()")
+    learner.outcome("restart-run", {"restart-run": edit})
+    assert learner.value("run.counts.lost, run.counts.waiting") == (15, 5)
+
+
+def test_a_second_run_starts_with_empty_queues(learner):
+    edit = ("lab.restart_broker()", "pass")
+    learner.outcome("restart-run", {"restart-run": edit})
+    learner.run("restart-run", edit)
+    assert learner.value("[result.kept for result in survived.values()]") == [5, 5, 5, 5]
 
 
 def test_nothing_is_lost_without_a_restart(learner):

@@ -45,6 +45,16 @@ def test_the_plot_of_lesson_01_shows_both_loads_until_they_are_gone(tmp_path):
     assert 0 < busy_until["Ben"] < busy_until["Ada"], loads
 
 
+def test_the_experiment_of_lesson_04_runs_twice_with_only_the_durable_queues(tmp_path):
+    with learner_in("04", tmp_path) as learner:
+        if learner.value("lab.version") < (3, 13):
+            pytest.skip("This version of RabbitMQ can't refuse transient queues.")
+        learner.outcome("restart-run")
+        learner.run("restart-run")
+        assert learner.errors == []
+        assert learner.value("[lab.depth(queue)[0] for queue in queues]") == [5, 5]
+
+
 def test_the_starter_code_of_lesson_04_is_told_that_its_queue_is_not_durable():
     with Lab("strict") as lab, pika.Connection(lab.parameters("transient")) as connection:
         if lab.version < (3, 13):
