@@ -87,6 +87,11 @@ STILLS = {
         "limited.makespan < unlimited.makespan",
         chart="charts.loads({'no limit': unlimited, 'prefetch 1': limited})",
     ),
+    "05a": Still(
+        ("store", "worker", "load-run"),
+        "run.counts.done == 20 and [worker.subscription.prefetch for worker in run.team] == [1, 1]",
+        chart="display(charts.loads(run))",
+    ),
     "05b": Still(
         ("short-run",),
         "(waits := [result.waits_by_class['short'].median for result in comparison])"

@@ -57,7 +57,8 @@ def _count_failures(paths: Sequence[Path], homes: Sequence[Path | None]) -> int:
 def without_deeper(notebook: NotebookNode) -> NotebookNode:
     """Remove a lesson's *Deeper* sections, except for the last cell, which cleans up. Return the notebook."""
     first_lines = [cell.source.partition("\n")[0] for cell in notebook.cells]
-    notebook.cells = notebook.cells[: first_lines.index(DEEPER)] + notebook.cells[-1:]
+    if DEEPER in first_lines:
+        notebook.cells = notebook.cells[: first_lines.index(DEEPER)] + notebook.cells[-1:]
     return notebook
 
 

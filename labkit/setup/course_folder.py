@@ -18,7 +18,7 @@ from labkit.base.paths import COPIES, FILES
 from labkit.errors import UsageError
 
 NOTEBOOKS = FILES / "notebooks"
-CORE_LESSONS = ("00", "01", "02", "03", "04", "05")
+CORE_LESSONS = ("00", "01", "02", "03", "04", "05", "05a")
 # Kernels, terminals and the servers of a class inherit the course through this variable.
 COURSE_VARIABLE = "LABKIT_COURSE"
 KEEPS = re.compile(r"%%(?:keep \S+|writefile) (\S+)")  # a cell that writes a program

@@ -26,7 +26,7 @@ def sections(lesson):
 def test_the_overview_has_a_working_link_to_each_numbered_lesson(tmp_path):
     write_overview(tmp_path)
     rows = re.findall(
-        r"^\| \[\d.+?\]\((.+?)\) \| \d+ \| \d+ \| \S", (tmp_path / FILE).read_text("utf-8"), re.M
+        r"^\| \[\d.+?\]\((.+?)\) \| \d+ \| \d* \| \S", (tmp_path / FILE).read_text("utf-8"), re.M
     )
     assert rows == sorted(path.name for path in NOTEBOOKS.glob("[0-9]*.ipynb"))
 

@@ -19,7 +19,7 @@ def run_check(monkeypatch, tmp_path):
 
         def run_notebooks(paths, _):
             for path in paths:
-                number = path.name[:2]
+                number = path.name.partition("_")[0]
                 notebooks[number] = nbformat.read(path, as_version=4)
                 yield ExecutedNotebook(notebooks[number], path, 1.0, "ClaimError" * (number == failing))
 
@@ -36,7 +36,7 @@ def run_check(monkeypatch, tmp_path):
 @pytest.mark.parametrize(("failing", "expected"), [("", 0), ("03", 1)])
 def test_every_core_runs_and_one_failure_fails_the_command(run_check, tmp_path, failing, expected):
     status, notebooks = run_check([tmp_path], failing)
-    assert (status, list(notebooks)) == (expected, ["00", "01", "02", "03", "04", "05"])
+    assert (status, list(notebooks)) == (expected, ["00", "01", "02", "03", "04", "05", "05a"])
     assert not any("## Deeper" in cell.source for notebook in notebooks.values() for cell in notebook.cells)
     assert list(tmp_path.iterdir()) == []
 

@@ -29,8 +29,8 @@ ALL = [
 # ---------------------------------------------------------------- every exercise
 
 
-# tests/core has the solutions of lessons 00 to 05. An incident has another answer each time, and an answer to lesson 11
-# is a file: these are in tests/notebooks. So are lesson 06's solutions that call a function of their notebook.
+# tests/core has the solutions of lessons 00 to 05. An incident has another answer each time, and the answers to lessons
+# 05a and 11 are files: these are in tests/notebooks. So are lesson 06's solutions that call their notebook's functions.
 @pytest.mark.parametrize(
     ("name", "exercise"),
     [

@@ -16,7 +16,7 @@ from support.waiting import until
 
 from labkit import Lab, tasks
 from labkit.brokers.remote_broker import RemoteBroker
-from labkit.errors import BrokerDownError, UsageError
+from labkit.errors import BrokerDownError
 from labkit.exercises import Mark, lesson_05a
 from labkit.exercises.lesson_05a import checklist_card, workbench
 from labkit.exercises.lesson_05a.checklist import ITEMS, ItemResult, Tick, run_checklist
@@ -232,8 +232,7 @@ def test_the_notebooks_empty_files_are_not_attempted():
 
 @pytest.mark.parametrize("answer", [WORKER, [WORKER], [WORKER, WORKER], [1, 2]])
 def test_anything_but_two_file_names_is_refused(answer):
-    with pytest.raises(UsageError):
-        lesson_05a.programs.check(answer)
+    assert lesson_05a.programs.check(answer).mark is Mark.WRONG
 
 
 def test_the_solution_runs_in_a_terminal_without_labkit(lab):

@@ -16,6 +16,9 @@ from labkit.exercises import on_call
 pytestmark = pytest.mark.realtime
 
 ASSERTIONS = {  # code to run at the end of a cell, by notebook and cell ID
+    "05a_write_your_own_worker": {
+        "load-run": "assert len(run.ledger.acknowledged_by('Ada')) + len(run.ledger.acknowledged_by('Ben')) == 20",
+    },
     "05c_build_the_lab_yourself": {
         "numbers": "assert max(max(held.values()) - min(held.values()) for _, _, held in unlimited) > 1",
     },
@@ -31,6 +34,7 @@ ASSERTIONS = {  # code to run at the end of a cell, by notebook and cell ID
     },
 }
 PRINTED = {
+    "05a_write_your_own_worker": {"check": "Not attempted", "load-chart": "image/png"},
     "lecture": {f"{topic}-chart": "image/png" for topic in ("round-robin", "lost", "manual-ack", "fair")},
     "05c_build_the_lab_yourself": {"compare": "image/png", "failure-run": "Threads left over: 0"},
     "ready_for_work": {

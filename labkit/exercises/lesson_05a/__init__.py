@@ -7,7 +7,6 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
-from labkit.errors import UsageError
 from labkit.exercises.lesson_05a.checklist import ITEMS, Tick, is_empty, run_checklist
 from labkit.exercises.lesson_05a.checklist_card import checklist_passage
 from labkit.exercises.lesson_05a.store_control import STORE_FILE
@@ -44,10 +43,7 @@ def _files_in(answer: object) -> ProgramFiles:
             Path(producer).name != Path(worker).name
         ):
             return ProgramFiles(Path(producer).absolute(), Path(worker).absolute())
-    raise UsageError(
-        "The check needs the names of two files.",
-        do='Pass them as a list: ["task_producer.py", "task_worker.py"].',
-    )
+    raise Wrong('Expected the names of two files: ["task_producer.py", "task_worker.py"].')
 
 
 def own_or_solution(lab: Lab, worker: str) -> str:
