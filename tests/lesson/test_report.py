@@ -188,6 +188,13 @@ def test_self_checks_are_counted_but_not_shown_whichever_release_saved_them(tmp_
     assert for_readers(saved).cells[0].outputs == []
 
 
+def test_what_a_cell_prints_bit_by_bit_stays_on_one_line():
+    outputs = [nbformat.v4.new_output("stream", text=text) for text in ("1 ", "2 ", "3 ", "4 ")]
+    outputs.insert(3, nbformat.v4.new_output("display_data", {"text/plain": "a chart"}))
+    saved = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(outputs=outputs)])
+    assert [output.get("text") for output in for_readers(saved).cells[0].outputs] == ["1 2 3 ", None, "4 "]
+
+
 def test_links_lead_to_other_pages_or_are_plain_text(notebook, tmp_path):
     target = "/user/ada/labkit/management/127.0.0.1:15672/?vhost=lab#/queues"
     path, other = notebook(name="one"), notebook(name="other")

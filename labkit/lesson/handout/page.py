@@ -72,11 +72,22 @@ def for_readers(notebook: NotebookNode) -> NotebookNode:
     """Remove self-check results and anything that needs a kernel from the notebook, in place, and return it."""
     for cell in notebook.cells:
         if "outputs" in cell:
-            cell.outputs = [output for output in cell.outputs if _is_for_readers(output)]
+            cell.outputs = _join_streams([output for output in cell.outputs if _is_for_readers(output)])
             for output in cell.outputs:  # a widget needs a kernel; its text is in the other outputs
                 output.get("data", {}).pop(VIEW, None)
     notebook.metadata.pop("widgets", None)
     return notebook
+
+
+def _join_streams(outputs: list[NotebookNode]) -> list[NotebookNode]:
+    """Join consecutive pieces of printed text, as JupyterLab does, so that each doesn't start a new line."""
+    joined: list[NotebookNode] = []
+    for output in outputs:
+        if joined and output.output_type == "stream" and joined[-1].get("name") == output.name:
+            joined[-1].text += output.text
+        else:
+            joined.append(output)
+    return joined
 
 
 def _is_for_readers(output: NotebookNode) -> bool:
