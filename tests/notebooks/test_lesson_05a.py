@@ -95,8 +95,19 @@ def test_a_real_restart_loses_transient_messages(lab):
 
 # The item, the changes to the solution, the lesson to revisit, and a pattern for the evidence
 MISTAKES = {
-    "end left out": ("results", {'task["end"] + 1': 'task["end"]'}, "05a", r"saved `\d+` instead of `\d+`"),
+    "end left out": (
+        "results",
+        {'task["end"] + 1': 'task["end"]'},
+        "05a",
+        r"saved `\d+` instead of `\d+`.*left out `end`",
+    ),
     "numbers as strings": ("results", {"int(start)": "start"}, "05a", r'"start": "\d+"'),
+    "zero taken for missing": (
+        "results",
+        {'    if task["task"] == "sum"': '    assert task["start"]\n    if task["task"] == "sum"'},
+        "05a",
+        "rejected the task `multiply 0 ",
+    ),
     "no ack": ("results", {ACK: "pass"}, "03", "never acknowledged"),
     "only the worker is transient": (
         "results",
@@ -119,9 +130,10 @@ MISTAKES = {
     "worker doesn't declare": (
         "results",
         {f'channel.queue_declare("calculations", durable=True)\n{QOS}': QOS},
-        "00",
+        "04",
         "doesn't declare",
     ),
+    "passive for durable": ("results", {"durable=True": "True"}, "04", "`passive`"),
     "swallowed typo": ("results", {"json.loads": "jsn.loads"}, "05a", "NameError"),
     "no prefetch": ("fair", {QOS: ""}, "05", "4 tasks waited.*no prefetch limit"),
     "prefetch too late": (
@@ -134,15 +146,21 @@ MISTAKES = {
         "kill",
         {**NO_ANSWERS, "    try:": f"    {ACK}\n    try:"},
         "03",
-        "3 tasks unfinished.* 1 never",
+        "3 tasks unfinished.* 1 task never",
     ),
     "auto_ack": (
         "kill",
         {**NO_ANSWERS, ", work)": ", work, auto_ack=True)"},
         "02",
-        "3 tasks unfinished.* 3 never",
+        "3 tasks unfinished.* 3 tasks never",
     ),
-    "auto_delete": ("kill", {"durable=True": "durable=True, auto_delete=True"}, "04", "3 never.*auto_delete"),
+    "auto_delete": (
+        "kill",
+        {"durable=True": "durable=True, auto_delete=True"},
+        "04",
+        "3 tasks never.*auto_delete",
+    ),
+    "purge at the start": ("restart", {QOS: f'channel.queue_purge("calculations")\n{QOS}'}, "04", "purges"),
     "transient queue": ("restart", {"durable=True": "durable=False"}, "04", "isn't durable"),
     "transient messages": ("restart", {"body, persistent)": "body)"}, "04", "aren't persistent"),
     "expiring messages": ("restart", {"mode=2": 'mode=2, expiration="60000"'}, "04", "expiration"),

@@ -13,9 +13,10 @@ from labkit.base.waiting import becomes_true
 from labkit.base.words import listed, plural
 from labkit.errors import BrokerError, QueueMissingError
 from labkit.exercises.lesson_04.lasting_orders import expect_lasting_orders
-from labkit.exercises.lesson_04.reconnecting import ORDERS, open_lab, order_names, restart_broker
+from labkit.exercises.lesson_04.reconnecting import ORDERS, order_names
 from labkit.exercises.lesson_04.reconnecting import deliver as deliver
 from labkit.exercises.lesson_04.reconnecting import serve as serve
+from labkit.exercises.shared.check_lab import open_lab, restart_broker
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.harness import FunctionTrial
 from labkit.exercises.shared.texts import Texts

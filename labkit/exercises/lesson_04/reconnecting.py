@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
-from secrets import token_hex
 from typing import Any
 
 import pika
 
+from labkit.exercises.shared.check_lab import open_lab, restart_broker
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.harness import SETTLING_TIME, FunctionTrial
 from labkit.exercises.shared.texts import Texts
@@ -20,17 +20,6 @@ LAST_ACK_TIMEOUT = 2.0  # seconds for the worker to acknowledge the last message
 EARLY_ACK_TIMEOUT = 1.0  # seconds for an acknowledgement that should not come; the tap needs milliseconds
 WORK_TIMEOUT = 30.0  # seconds for a learner's worker to begin, and after the restart to end
 ORDERS = [f"order {number}".encode() for number in range(1, 21)]
-
-
-def open_lab() -> Lab:
-    """Return a lab for one check."""
-    return Lab(f"exercise{token_hex(3)}", progress=False)
-
-
-def restart_broker(lab: Lab) -> None:
-    """Print that RabbitMQ restarts, and restart it."""
-    print("The checker is restarting RabbitMQ now.")
-    lab.restart_broker()
 
 
 def order_names(orders: Iterable[bytes]) -> str:

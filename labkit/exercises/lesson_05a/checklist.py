@@ -81,7 +81,9 @@ ITEMS = {
         restarts=True,
     ),
     "malformed": Item(
-        "A malformed task neither stalls nor loops", "03b", worker=worker_trials.malformed_tasks_are_discarded
+        "A malformed task neither stalls nor loops",
+        "03b",
+        worker=worker_trials.malformed_tasks_are_discarded,
     ),
     "retry": Item("A task that fails once is retried", "03b", worker=worker_trials.failed_task_is_retried),
 }

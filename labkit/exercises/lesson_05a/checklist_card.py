@@ -22,6 +22,7 @@ LESSONS = {
 }
 # Lesson 03b is optional, so this lesson has the essentials.
 ON_FAILURES = "“Answer a failure” above, or "
+VERDICTS = {Tick.PASSED: "yes.", Tick.FAILED: "no.", Tick.NOT_CHECKED: "not checked."}
 COLORS = {Tick.PASSED: "#009E73", Tick.FAILED: "#D55E00", Tick.NOT_CHECKED: "#8A8A8A"}
 OUTPUT_STYLE = "font-size:.85em; margin:.2em 0; background:transparent; color:inherit; white-space:pre-wrap"
 
@@ -33,11 +34,9 @@ def checklist_passage(results: Iterable[ItemResult]) -> Passage:
 
 
 def _row(result: ItemResult) -> Passage:
-    evidence = plain(result.evidence)
-    if result.tick is Tick.NOT_CHECKED:
-        evidence = f"Not checked. {evidence}"
-    text = f"{result.tick.value} {result.title}. {evidence}"
-    markup = f'<b>{with_code(result.title)}.</b> <span style="font-size:.9em">{with_code(evidence)}</span>'
+    evidence = plain(f"{VERDICTS[result.tick]} {result.evidence}".strip())
+    text = f"{result.tick.value} {result.title}: {evidence}"
+    markup = f'<b>{with_code(result.title)}:</b> <span style="font-size:.9em">{with_code(evidence)}</span>'
     if result.output:
         output = plain(result.output)
         text += f"\n{textwrap.indent(output, '    ')}"

@@ -17,6 +17,7 @@ from labkit.tap import amqp_events
 MAX_DELIVERIES = 10  # of one task; more than that is a loop
 LOOP_SECONDS = 1.0  # for which a loop may run, so that the learner sees how fast it spins
 MAX_QUOTED = 100  # characters of a call's arguments
+EMPTIES_QUEUE = "The worker purges or deletes the queue, along with the tasks in it."
 
 
 def expect_saved(
@@ -69,6 +70,11 @@ def has_delay_queue(worker: TappedProgram) -> bool:
     return any(declared.settings.delays for declared in worker.wire.all(amqp_events.QueueDeclared))
 
 
+def has_emptied_queue(worker: TappedProgram) -> bool:
+    """Return True if the worker has purged or deleted the queue."""
+    return any(emptied.queue == QUEUE for emptied in worker.wire.all(amqp_events.QueueEmptied))
+
+
 def has_looped(history: TriedTask) -> bool:
     """Return True if a task is in a loop, and that has run for long enough to report."""
     if len(history.deliveries) <= MAX_DELIVERIES:
@@ -99,7 +105,7 @@ def describe_loop(history: TriedTask, subject: str) -> str:
     deliveries = list(history.deliveries)
     seconds = duration(deliveries[-1].time - deliveries[0].time)
     times = plural(len(deliveries), "time")
-    return f"The worker kept sending {subject} back, so RabbitMQ delivered it {times} in {seconds}."
+    return f"The worker kept requeuing {subject}, so RabbitMQ delivered it {times} in {seconds}."
 
 
 def _fate(bench: Workbench, worker: TappedProgram, task: PublishedTask) -> tuple[str, str]:
@@ -115,7 +121,7 @@ def _fate(bench: Workbench, worker: TappedProgram, task: PublishedTask) -> tuple
         return f"The worker rejected {subject} with `requeue=False`, although the task is valid.", ""
     if is_automatic(history):
         return (
-            f"With `auto_ack=True`, RabbitMQ deleted {subject} on delivery, but its result was never saved.",
+            f"With `auto_ack=True`, RabbitMQ deleted {subject} on delivery, and its result was never saved.",
             "",
         )
     if history.acknowledged:
@@ -130,7 +136,9 @@ def _fate(bench: Workbench, worker: TappedProgram, task: PublishedTask) -> tuple
     if history.held:
         return f"The worker never acknowledged or rejected {subject}, so the task is stuck.", ""
     if history.deliveries:
-        return f"The worker sent {subject} back, and still hadn't finished it when time ran out.", ""
+        return f"The worker requeued {subject}, and still hadn't finished it when time ran out.", ""
+    if has_emptied_queue(worker):
+        return EMPTIES_QUEUE, "04"
     if waiting := bench.ready_count():
         return f"The worker stalled, with {plural(waiting, 'task')} still waiting in the queue.", ""
     return f"The worker never received {subject}, and the task is no longer in `{QUEUE}`.", ""

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from labkit.base.waiting import becomes_true
 from labkit.base.words import as_text, called, plural
-from labkit.exercises.lesson_05a.evidence import MAX_QUOTED, expect_saved
+from labkit.exercises.lesson_04.lasting_orders import DROPPING_ARGUMENTS
+from labkit.exercises.lesson_05a.evidence import EMPTIES_QUEUE, MAX_QUOTED, expect_saved, has_emptied_queue
 from labkit.exercises.lesson_05a.failures import Failure
 from labkit.exercises.lesson_05a.specification import QUEUE, Calculation
-from labkit.exercises.lesson_05a.workbench import CONNECT_ADVICE, PublishedTask, Workbench
+from labkit.exercises.lesson_05a.workbench import CONNECT_ADVICE, PASSIVE, PublishedTask, Workbench
 from labkit.exercises.shared.check_lab import restart_broker
 from labkit.judge.tapped_program import TappedProgram
 from labkit.management.api_objects import Queue
@@ -18,8 +20,6 @@ from labkit.tap import amqp_events
 ARRIVAL_TIMEOUT = 2.0  # seconds until a published task must be in the queue
 RECOVERY_TIMEOUT = 5.0  # seconds in which a quorum queue elects a leader after a restart
 OPERATIONS = ("sum", "multiply")
-# With these queue arguments, RabbitMQ deletes tasks that no worker has seen.
-LIMITS = ("x-expires", "x-message-ttl", "x-max-length", "x-max-length-bytes")
 
 
 def producer_works(bench: Workbench) -> str:
@@ -35,7 +35,7 @@ def results_are_right(bench: Workbench) -> str:
     _expect_right_results(bench, worker, tasks)
     if worker.declaration is None:
         evidence = "The worker doesn't declare the queue, so it would fail if it started before the producer."
-        raise Failure(evidence, lesson="00")
+        raise Failure(f"{evidence} {PASSIVE}", lesson="04")
     first = tasks[0].calculation
     return f"A sum and a product went from your producer to your worker. `{first}` gave {first.result}."
 
@@ -73,9 +73,10 @@ def restart_loses_nothing(bench: Workbench) -> str:
 
 
 def worker_joins_after_restart(bench: Workbench) -> str:
-    """Do as ``restart_loses_nothing``, and then check that the worker accepts the queue that has survived."""
+    """Do as ``restart_loses_nothing``, and then check that the worker keeps the queue as it finds it."""
     evidence = restart_loses_nothing(bench)
-    bench.start_worker("Ada")
+    if has_emptied_queue(bench.start_worker("Ada")):
+        raise Failure(f"The tasks outlasted the restart, but not the worker's start. {EMPTIES_QUEUE}")
     return evidence
 
 
@@ -89,7 +90,7 @@ def _why_restart_loses(queue: Queue, messages: Sequence[amqp_events.Message]) ->
 
 
 def _expect_no_limit(queue: Queue, messages: Sequence[amqp_events.Message]) -> None:
-    limits = [name for name in LIMITS if name in queue.arguments]
+    limits = [name for name in DROPPING_ARGUMENTS if name in queue.arguments]
     if any(message.ttl is not None for message in messages):
         limits.append("expiration")
     if limits:
@@ -97,21 +98,26 @@ def _expect_no_limit(queue: Queue, messages: Sequence[amqp_events.Message]) -> N
 
 
 def _expect_right_results(bench: Workbench, worker: TappedProgram, tasks: Sequence[PublishedTask]) -> None:
+    """Check the results of these tasks, and then of two with numbers that a worker may mistake for invalid."""
     try:
         expect_saved(bench, worker, tasks)
     except Failure as failure:
-        if not any(bench.store.calls_for(task.calculation) for task in tasks):
+        if not (has_emptied_queue(worker) or any(bench.store.calls_for(task.calculation) for task in tasks)):
             failure.unusable = bench.files.worker.name
         raise
-    for task in tasks:
+    edge_cases = bench.publish([bench.new_calculation("multiply", 0), bench.new_calculation("sum", -7)])
+    expect_saved(bench, worker, edge_cases)
+    for task in [*tasks, *edge_cases]:
         calculation = task.calculation
         for call in bench.store.calls_for(calculation):
             if not calculation.is_result(call.result):
                 saved = called(call.result, MAX_QUOTED)
-                raise Failure(
+                evidence = (
                     f"For `{calculation}`, the worker saved `{saved}` instead of `{calculation.result}`."
-                    " The range includes both `start` and `end`."
                 )
+                if replace(calculation, end=calculation.end - 1).is_result(call.result):
+                    evidence += " It left out `end`: Python's `range` stops just before its second argument."
+                raise Failure(evidence)
 
 
 def _publish_with_producer(bench: Workbench) -> list[PublishedTask]:

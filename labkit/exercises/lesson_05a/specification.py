@@ -13,14 +13,15 @@ from labkit.base.log import ignoring
 
 QUEUE = "calculations"
 RETRY_WITHIN = 5.0  # seconds after a timeout
-MALFORMED = (
-    b"sum 1 to 100",
-    b'{"task": "divide", "start": 1, "end": 100}',
-    b'{"task": "sum", "start": 1}',
-    b'{"task": "sum", "start": "one", "end": "ten"}',
-    b"[1, 100]",
-    b"\xff\xd8\xff",
-)
+# Bodies, and what's wrong with each
+MALFORMED = {
+    b"sum 1 to 100": "isn't JSON",
+    b'{"task": "divide", "start": 1, "end": 100}': "names an unknown operation",
+    b'{"task": "sum", "start": 1}': "lacks a field",
+    b'{"task": "sum", "start": "one", "end": "ten"}': "has words in place of numbers",
+    b"[1, 100]": "isn't a JSON object",
+    b"\xff\xd8\xff": "isn't even text",
+}
 RANGE_SPACING = 100  # between the starts of two tasks, so that no number is in both
 
 
@@ -57,7 +58,7 @@ class Calculation:
 
     def is_named_in(self, text: str) -> bool:
         """Return True if the text has both ends of the range, in whichever form a worker keeps its tasks."""
-        return {str(self.start), str(self.end)} <= set(re.findall(r"\d+", text))
+        return {str(self.start), str(self.end)} <= set(re.findall(r"-?\d+", text))
 
     def is_result(self, text: str) -> bool:
         """Return True if the text is the result, as an integer or as a float."""

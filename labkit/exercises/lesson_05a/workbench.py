@@ -37,6 +37,9 @@ START_TIMEOUT = 15.0  # seconds for Python to start and connect, on a busy compu
 PATIENCE = RETRY_WITHIN + 1.5  # seconds without progress after which a program is stuck
 DISCONNECT_TIMEOUT = 2.0  # seconds until the tap has seen that a program is gone
 PERSISTENT = pika.BasicProperties(content_type="application/json", delivery_mode=2)
+PASSIVE = (
+    "Call `queue_declare` with keyword arguments: its second argument is `passive`, which creates no queue."
+)
 CONNECT_ADVICE = 'Connect with `pika.URLParameters(os.environ["AMQP_URL"])`.'
 
 
@@ -72,9 +75,10 @@ class Workbench:
 
     # --- tasks -------------------------------------------------------------------------------
 
-    def new_calculation(self, operation: str = "sum") -> Calculation:
-        """Return a task that shares no number with an earlier one."""
-        calculation = Calculation(operation, *next(self._ranges))
+    def new_calculation(self, operation: str = "sum", start: int | None = None) -> Calculation:
+        """Return a task that shares no number with an earlier one, unless you choose its ``start``."""
+        fresh_start, end = next(self._ranges)
+        calculation = Calculation(operation, fresh_start if start is None else start, end)
         self.calculations.append(calculation)
         return calculation
 
@@ -190,6 +194,9 @@ class Workbench:
             raise Failure(evidence, output=refusal, lesson="04")
         if "transient_nonexcl_queues" in refusal:
             evidence = f"`{file}` declares a queue that isn't durable, which this broker doesn't allow."
+            raise Failure(evidence, lesson="04", unusable=file)
+        if program.refusal == (pika.spec.NOT_FOUND, QUEUE):
+            evidence = f"`{file}` expects the queue to exist already. {PASSIVE}"
             raise Failure(evidence, lesson="04", unusable=file)
         if refusal:
             output = self.complaint(program) or refusal

@@ -56,7 +56,7 @@ def _why_hoarding(worker: TappedProgram, slow_task: TriedTask) -> str:
     if slow_task.acknowledged:
         return "Ada had already acknowledged that task, so RabbitMQ thought that she was free."
     if worker.prefetch:
-        return f"Her prefetch count is {worker.prefetch}."
+        return f"Her prefetch count is {worker.prefetch}, which is more than she processes at a time."
     if any(limit.prefetch for limit in worker.wire.all(amqp_events.QosSet)):
         return "Her `basic_qos` call has to come before `basic_consume`, on the same channel."
     return "She has no prefetch limit."
@@ -86,8 +86,11 @@ def kill_loses_nothing(bench: Workbench) -> str:
     becomes_true(lambda: all(task.history.finished for task in missing()), REQUEUE_TIMEOUT)
     lost = missing()
     if lost:
-        cause, lesson = _why_lost(ada, lost[0].history)
-        raise Failure(f"{situation} Ben took over, but {len(lost)} never reached him. {cause}", lesson=lesson)
+        cause, lesson = _why_lost(ada, ben, lost[0].history)
+        raise Failure(
+            f"{situation} Ben took over, but {plural(len(lost), 'task')} never reached him. {cause}".strip(),
+            lesson=lesson,
+        )
     evidence.expect_saved(bench, ben, unsaved, situation)
     return f"{situation} Ben took over, and every result was saved."
 
@@ -96,7 +99,7 @@ def _was_delivered_to(worker: TappedProgram, task: PublishedTask) -> bool:
     return any(delivery.wire is worker.wire for delivery in task.history.deliveries)
 
 
-def _why_lost(killed: TappedProgram, history: TriedTask) -> tuple[str, str]:
+def _why_lost(killed: TappedProgram, successor: TappedProgram, history: TriedTask) -> tuple[str, str]:
     """Return why a task didn't outlive its worker, and the lesson about that ("" for the item's own)."""
     if evidence.is_automatic(history):
         return "With `auto_ack=True`, RabbitMQ deletes a task as soon as it delivers it.", "02"
@@ -106,13 +109,15 @@ def _why_lost(killed: TappedProgram, history: TriedTask) -> tuple[str, str]:
     if queue and queue.private:
         setting = "exclusive" if queue.exclusive else "auto_delete"
         return f"With `{setting}=True`, RabbitMQ deletes the queue when its last worker leaves.", "04"
-    return "Does the worker purge or delete the queue when it starts?", ""
+    if evidence.has_emptied_queue(successor):
+        return evidence.EMPTIES_QUEUE, "04"
+    return "", ""
 
 
 def malformed_tasks_are_discarded(bench: Workbench) -> str:
     """Publish malformed tasks of every kind and then a valid one, and check that the worker gets past them."""
     worker = bench.start_worker("Ada")
-    malformed = bench.publish_bodies(MALFORMED)
+    malformed = bench.publish_bodies(list(MALFORMED))
     (valid,) = bench.publish([bench.new_calculation()])
 
     def unsettled() -> list[TriedTask]:
@@ -153,20 +158,22 @@ def _is_given_up(bench: Workbench, worker: TappedProgram, history: TriedTask) ->
 
 
 def _stuck_on(bench: Workbench, worker: TappedProgram, history: TriedTask) -> Failure:
-    subject = f"the malformed task `{repr(history.task.body)[2:-1]}`"
+    body = history.task.body
+    situation = f"The check published `{repr(body)[2:-1]}`, which {MALFORMED[body]}."
     if evidence.has_stopped(worker):
-        what = f"The check published {subject}. {evidence.describe_stop(worker)}"
-        return Failure(what, output=bench.complaint(worker))
+        return Failure(f"{situation} {evidence.describe_stop(worker)}", output=bench.complaint(worker))
     if len(history.deliveries) > 1:
-        return Failure(f"{evidence.describe_loop(history, subject)} Retrying can't fix that task.")
+        return Failure(f"{situation} {evidence.describe_loop(history, 'it')} A retry can't fix that task.")
     if history.held:
-        what = f"The worker never acknowledged or rejected {subject}, so the task is stuck."
+        what = f"{situation} The worker never acknowledged or rejected it."
         if waiting := bench.ready_count():
             what += f" The queue has stalled, with {plural(waiting, 'task')} waiting."
         return Failure(what, output=bench.complaint(worker))
     if history.deliveries:
-        return Failure(f"The worker sent {subject} back for another attempt. Retrying can't fix that task.")
-    return Failure(f"The worker stalled before it received {subject}.", output=bench.complaint(worker))
+        return Failure(f"{situation} The worker scheduled another attempt, but a retry can't fix that task.")
+    return Failure(
+        f"{situation} The worker stalled before it received that task.", output=bench.complaint(worker)
+    )
 
 
 def failed_task_is_retried(bench: Workbench) -> str:
@@ -192,7 +199,7 @@ def _expect_safe_copies(worker: TappedProgram, history: TriedTask) -> None:
         raise Failure(what, lesson="03")
     is_classic = worker.declaration is None or worker.declaration.type == "classic"
     if is_classic and not all(copy.message.persistent for copy in copies):
-        what = "The worker retried the task by publishing a copy that isn't persistent, so a restart would lose it."
+        what = "The retry isn't safe: the worker publishes a copy that isn't persistent, so RabbitMQ can lose it."
         raise Failure(what, lesson="04")
 
 
