@@ -21,6 +21,11 @@ def test_a_third_worker_gets_every_third_task(learner):
     assert YOUR_VERSION in shown
 
 
+def test_three_workers_need_no_third_name(learner):
+    edits = {"restart-run": ("lab.workers(2,", "lab.workers(3,")}
+    assert learner.explained("restart-outcome", edits, "len(run.ledger.delivered_to('Cleo'))") >= 6
+
+
 @pytest.mark.night
 def test_workers_that_start_first_share_the_tasks(learner):
     publish = '    lab.publish("tasks", tasks.workload([3] * 20))\n'
