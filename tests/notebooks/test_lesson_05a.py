@@ -179,6 +179,13 @@ MISTAKES = {
     ),
     "discards everything": ("retry", {RETRY: DISCARD}, "03b", "requeue=False"),
     "answers twice": ("retry", {"    else:": "    finally:"}, "03b", "unknown delivery tag"),
+    "ack before the retry": (
+        "retry",
+        {RETRY: f"{ACK}; save_result(task, calculate(task))"},
+        "03",
+        "already deleted the task",
+    ),
+    "long pause": ("retry", {RETRY: f"__import__('time').sleep(10); {RETRY}"}, "03b", r"After 6\.5 s"),
     "transient copy": (
         "retry",
         {RETRY: f'channel.basic_publish("", "calculations", body); {ACK}'},
@@ -214,6 +221,16 @@ PAIRS = [
 def test_a_pair_fails_exactly_the_items_that_its_choices_break(pair, remote_lab):
     results = run_checklist(remote_lab, save(*pair.sources()))
     assert items_with(Tick.PASSED, results) == ITEMS.keys() - pair.failing_items(), results
+
+
+def test_a_retry_through_a_second_queue_passes(remote_lab):
+    retries = remote_lab.queue("retries", durable=True)
+    changes = {
+        RETRY: f'channel.basic_publish("", "{retries}", body, properties); {ACK}',
+        CONSUME: f'{CONSUME}channel.basic_consume("{retries}", work)\n',
+    }
+    results = run_checklist(remote_lab, changed(changes), ["retry"])
+    assert items_with(Tick.PASSED, results) == {"retry"}, results
 
 
 def test_a_producer_alone_gets_its_tick(remote_lab):

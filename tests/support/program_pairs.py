@@ -123,16 +123,14 @@ class Pair:
             is_fair = is_late and self.prefetch == 1
         if is_late:
             gets_past_malformed = self.malformed in ("discard", "acknowledge")
-            retries = self.timeout in ("requeue", "in place", "republish")
         else:
             gets_past_malformed = not (self.malformed == "raise" and exits_on_error)
-            retries = self.timeout == "in place"
         verdicts = {
             "fair": is_fair,
             "kill": is_late,
             "restart": self.queue == "quorum" or (self.queue == "durable" and self.mode == 2),
             "malformed": gets_past_malformed,
-            "retry": retries,
+            "retry": is_late and self.timeout in ("requeue", "in place", "republish"),
         }
         return {item for item, passes in verdicts.items() if not passes}
 

@@ -9,7 +9,7 @@ from labkit.base.words import called, duration, plural
 from labkit.exercises.lesson_05a.failures import Failure
 from labkit.exercises.lesson_05a.specification import QUEUE
 from labkit.exercises.lesson_05a.stand_in_store import BEGUN
-from labkit.exercises.lesson_05a.workbench import PublishedTask, Workbench
+from labkit.exercises.lesson_05a.workbench import PATIENCE, PublishedTask, Workbench
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import TriedTask
 from labkit.tap import amqp_events
@@ -33,15 +33,23 @@ def expect_saved(
 
     def is_decided() -> bool:
         remaining = unfinished()
-        is_hopeless = any(
-            _is_discarded(worker, task.history) or has_looped(task.history) for task in remaining
-        )
-        return not remaining or is_hopeless or has_stopped(worker)
+        return not remaining or any(_is_hopeless(worker, task.history) for task in remaining)
 
     bench.wait_until(is_decided)
     if remaining := unfinished():
         # A task that is stuck or looping holds up those behind it.
         task = max(remaining, key=lambda candidate: len(candidate.history.deliveries))
+        raise failure_of(bench, worker, task, situation)
+
+
+def expect_retry(bench: Workbench, worker: TappedProgram, task: PublishedTask, situation: str) -> None:
+    """Wait until the worker calls ``save_result`` for the task a second time, or raise Failure."""
+
+    def is_retried() -> bool:
+        return len(bench.store.calls_for(task.calculation, BEGUN)) > 1
+
+    bench.wait_until(lambda: is_retried() or _is_hopeless(worker, task.history))
+    if not is_retried():
         raise failure_of(bench, worker, task, situation)
 
 
@@ -56,8 +64,9 @@ def _is_done(bench: Workbench, task: PublishedTask) -> bool:
     return is_acknowledged and bool(bench.store.calls_for(task.calculation))
 
 
-def _is_discarded(worker: TappedProgram, history: TriedTask) -> bool:
-    return history.rejected and not has_delay_queue(worker)
+def _is_hopeless(worker: TappedProgram, history: TriedTask) -> bool:
+    is_discarded = history.rejected and not has_delay_queue(worker)
+    return is_discarded or has_looped(history) or has_stopped(worker)
 
 
 def is_automatic(history: TriedTask) -> bool:
@@ -134,7 +143,7 @@ def _fate(bench: Workbench, worker: TappedProgram, task: PublishedTask) -> tuple
             "",
         )
     if history.held:
-        return f"The worker never acknowledged or rejected {subject}, so the task is stuck.", ""
+        return f"After {duration(PATIENCE)}, the worker still hadn't retried or answered {subject}.", ""
     if history.deliveries:
         return f"The worker requeued {subject}, and still hadn't finished it when time ran out.", ""
     if has_emptied_queue(worker):

@@ -32,14 +32,14 @@ def save_result(task: object, result: object) -> None:
     subjects = [worker, *re.findall(r"\b\d{1,9}\b", str(task))]
     _record(BEGUN, worker, task, result)
     time.sleep(SAVE_SECONDS)
-    while any((_folder / HOLD.format(subject=subject)).exists() for subject in subjects):
-        time.sleep(SAVE_SECONDS)
     for subject in subjects:
         order_to_fail = _folder / FAIL.format(subject=subject)
         if order_to_fail.exists():
             order_to_fail.unlink(missing_ok=True)
             _record(FAILED, worker, task, result)
             raise TimeoutError("the database didn't respond")
+    while any((_folder / HOLD.format(subject=subject)).exists() for subject in subjects):
+        time.sleep(SAVE_SECONDS)
     _record(SAVED, worker, task, result)
 
 

@@ -43,7 +43,7 @@ class StoreControl:
             path.unlink()
 
     def fail_once(self, task: Calculation) -> None:
-        """Make the next call for this task raise TimeoutError."""
+        """Make the next call for this task raise TimeoutError, even if its calls are held."""
         (self._folder / FAIL.format(subject=task.start)).touch()
 
     def calls(self) -> list[StoreCall]:

@@ -54,7 +54,7 @@ def _why_hoarding(worker: TappedProgram, slow_task: TriedTask) -> str:
     if evidence.is_automatic(slow_task):
         return "A prefetch limit doesn't apply with `auto_ack=True`."
     if slow_task.acknowledged:
-        return "Ada had already acknowledged that task, so RabbitMQ thought that she was free."
+        return "Ada had already acknowledged the slow task, so RabbitMQ thought that she was free."
     if worker.prefetch:
         return f"Her prefetch count is {worker.prefetch}, which is more than she processes at a time."
     if any(limit.prefetch for limit in worker.wire.all(amqp_events.QosSet)):
@@ -180,10 +180,21 @@ def failed_task_is_retried(bench: Workbench) -> str:
     """Make ``save_result`` time out once, and check that this task and the next one are both finished."""
     calculations = [bench.new_calculation() for _ in range(2)]
     bench.store.fail_once(calculations[0])
+    bench.store.hold(calculations[0])
     worker = bench.start_worker("Ada")
     (task,) = bench.publish(calculations[:1])
     _wait_until_begun(bench, worker, task, FAILED)
     situation = "`save_result` raised `TimeoutError` once."
+    evidence.expect_retry(bench, worker, task, situation)
+    time.sleep(SETTLING_TIME)
+    has_copy = task.history.deliveries[-1].publishes > 0  # such as in a queue for retries
+    if task.history.finished and not has_copy:
+        raise Failure(
+            f"{situation} The worker tried again, but RabbitMQ had already deleted the task, so a crash during"
+            " the retry would lose it.",
+            lesson="03",
+        )
+    bench.store.release()
     evidence.expect_saved(bench, worker, [task], situation)
     evidence.expect_saved(bench, worker, bench.publish(calculations[1:]), situation)
     _expect_safe_copies(worker, task.history)
