@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.base.shared_files import replace_file
+from labkit.course.released_experiments import RELEASED_EXPERIMENTS
 from labkit.errors import UsageError
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import Cell, LessonFile, lesson_in
@@ -37,12 +38,6 @@ ANSWER = re.compile(r"\banswers_\w+\.(?:reveal_\w+|check_\w+|ask_ui_question)\b"
 PREDICTS = "predict("
 # Renumbering a lesson doesn't change its experiments.
 LAB_NAME = re.compile(r"(?<=\bLab\()'[^']*'")
-# Courses keep the lessons of the release they were made with. These experiments differ from today's, but the lab's
-# answers still describe them.
-RELEASED_EXPERIMENTS = {
-    "44577a8ebd5e",  # lesson 03: Kill a worker in the middle of a task
-    "c11cf7174f85",  # lesson 04: Make your emails persistent
-}
 
 
 def make_original(path: Path) -> None:

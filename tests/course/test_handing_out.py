@@ -39,7 +39,7 @@ def test_an_update_replaces_only_what_the_learner_has_not_edited(course, mine, c
     for name in ("edited.csv", "untouched.csv"):
         (course / "data" / name).write_text("first")
     Copies(mine=mine).refresh()
-    edit(mine, "01", who_run=[("(8,", "(99,")])
+    edit(mine, "01", who_run=[("5] * 4", "5] * 99")])
     (mine / "data" / "edited.csv").write_text("the learner's")
     for number in ("01", "02"):
         edit(course, number, title=[("**Prerequisites", "**Voraussetzungen")])
@@ -48,7 +48,7 @@ def test_an_update_replaces_only_what_the_learner_has_not_edited(course, mine, c
 
     Copies(mine=mine).refresh()
 
-    assert "(99," in (mine / LESSON).read_text("utf-8")
+    assert "5] * 99" in (mine / LESSON).read_text("utf-8")
     assert "Voraussetzungen" in (mine / "02_lost_messages.ipynb").read_text("utf-8")
     assert [path.read_text() for path in sorted((mine / "data").iterdir())] == ["the learner's", "second"]
     assert re.findall(r"reset (\S+) --course", capsys.readouterr().out) == ["data", "01"]
@@ -57,14 +57,14 @@ def test_an_update_replaces_only_what_the_learner_has_not_edited(course, mine, c
 def test_reset_gives_the_courses_version_and_keeps_the_learners(course, mine):
     Copies(mine=mine).reset("01")
     assert (mine / "course.py").exists()
-    edit(mine, "01", who_run=[("(8,", "(99,")])
-    edit(course, "01", who_run=[("(8,", "(6,")])
+    edit(mine, "01", who_run=[("5] * 4", "5] * 99")])
+    edit(course, "01", who_run=[("5] * 4", "5] * 3")])
     done = labkit("reset", "01", "--course", str(course), LABKIT_MINE=mine.parent, LABKIT_COURSE=None)
     assert done.returncode == 0, done.stderr
     assert "is code" in done.stderr
-    assert "alternating(6," in (mine / LESSON).read_text("utf-8")
+    assert "5] * 3" in (mine / LESSON).read_text("utf-8")
     (backup,) = mine.glob("01_round_robin-*.ipynb")
-    assert "(99," in backup.read_text("utf-8")
+    assert "5] * 99" in backup.read_text("utf-8")
 
 
 def test_learners_get_neither_the_teachers_outputs_nor_what_the_lessons_left_behind(course, mine, capsys):
@@ -143,7 +143,7 @@ def test_the_overview_of_a_class_links_to_every_lesson(course, tmp_path):
     edit(
         course,
         "01",
-        title=[("Round-robin", "Reihum | [neu]"), ("Time:** about 23 minutes", "Zeit:** 17 Minuten")],
+        title=[("Round-robin", "Reihum | [neu]"), ("Time:** about 21 minutes", "Zeit:** 17 Minuten")],
     )
     folder = tmp_path / "learner"
     Copies(mine=copies_folder(folder)).refresh()
@@ -221,7 +221,7 @@ class TestALessonFromAnotherEditor:
     def test_leaves_an_edited_copy_alone(self, save, course, mine, capsys):
         save(course / LESSON)
         hand_out_unchanged(course, mine)
-        edited = (mine / LESSON).read_bytes().replace(b"(8,", b"(99,")
+        edited = (mine / LESSON).read_bytes().replace(b"5] * 4", b"5] * 99")
         (mine / LESSON).write_bytes(edited)
         Copies(mine=mine).refresh()
         assert (mine / LESSON).read_bytes() == edited
@@ -260,9 +260,9 @@ def test_damaged_records_neither_cost_an_edit_nor_block_later_updates(damage, co
     for record in (mine / ".originals").glob("*.*"):
         record.write_bytes(damage)
     Copies(mine=mine).refresh()
-    edit(course, "01", who_run=[("(8,", "(6,")])
+    edit(course, "01", who_run=[("5] * 4", "5] * 3")])
     (course / "course.py").write_text("# newer")
     Copies(mine=mine).refresh()
     assert "equal(99" in edited.read_text("utf-8")
-    assert "alternating(6," in (mine / LESSON).read_text("utf-8")
+    assert "5] * 3" in (mine / LESSON).read_text("utf-8")
     assert (mine / "course.py").read_text() == "# newer"

@@ -39,7 +39,7 @@ def adapted(path):
         ),
         ({"worker_file": [("%%keep 01", "%%keep 07"), ("  # new", "")]}, set()),
         ({"load_chart": [("charts.loads", "charts.timeline")]}, set()),
-        ({"who_run": [("alternating(8", "alternating(6")]}, {"who-outcome"}),
+        ({"who_run": [("5] * 4", "5] * 3")]}, {"who-outcome"}),
         ({"look_there": [("equal(20", "equal(12")]}, {"look-there"}),
         ({"worker_file": [("/ 10", "/ 5")]}, {"who-outcome", "surprise-outcome", "look-there"}),
     ],
@@ -50,12 +50,12 @@ def test_only_the_outcomes_of_a_changed_experiment_are_adapted(course, edits, ce
 
 
 def test_an_earlier_run_that_an_outcome_compares_with_is_part_of_its_experiment(course):
-    assert adapted(edit(course, "05", unlimited_run=[("(16,", "(12,")])) == {"prefetch-outcome"}
+    assert adapted(edit(course, "05", unlimited_run=[("* 8", "* 6")])) == {"prefetch-outcome"}
 
 
 def test_undoing_a_change_brings_the_labs_text_back(course):
-    assert adapted(edit(course, "01", who_run=[("(8,", "(6,")]))
-    assert not adapted(edit(course, "01", who_run=[("(6,", "(8,")]))
+    assert adapted(edit(course, "01", who_run=[("5] * 4", "5] * 3")]))
+    assert not adapted(edit(course, "01", who_run=[("5] * 3", "5] * 4")]))
 
 
 def test_nothing_but_the_labs_metadata_changes(course):

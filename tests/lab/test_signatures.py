@@ -54,7 +54,7 @@ def stub_lab():
     """A lab without a broker, whose experiment only records how it is called."""
     lab = Lab.__new__(Lab)
     lab.progress = False
-    lab._experiment = Mock(spec=Experiment)
+    lab._experiment = Mock(spec=Experiment, programs=Mock(used_names=set()))
     lab.finish = Mock()
     return lab
 
