@@ -18,9 +18,11 @@ import psutil
 from labkit.base.ca_file import authority
 from labkit.base.log import ignoring
 from labkit.brokers.certificates import NAMES, Certificates
+from labkit.classroom.address import address_families
 from labkit.errors import PortTakenError, SetupError
 
 ALL_INTERFACES = "0.0.0.0"
+ALL_IPV6_INTERFACES = "::"
 USUAL_PORTS = {"http": 80, "https": 443, "amqp": 5672, "amqps": 5671}
 CHUNK = 65536  # bytes that are read at a time
 
@@ -84,6 +86,13 @@ async def _forward(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -
             await writer.drain()
     finally:
         writer.close()
+
+
+def interfaces_for(address: str) -> str:
+    """Return where to listen for an address: on every interface, since a forwarded one can arrive on any."""
+    if address_families(address) == {socket.AF_INET6}:
+        return ALL_IPV6_INTERFACES
+    return ALL_INTERFACES
 
 
 def own_address() -> str:

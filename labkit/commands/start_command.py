@@ -19,7 +19,7 @@ from labkit.base.ports import LOOPBACK, port_free
 from labkit.base.progress import say, say_if_possible, waiting
 from labkit.base.typed_commands import shell_word
 from labkit.base.words import listed
-from labkit.commands import arguments, presentation
+from labkit.commands import address_option, arguments, presentation
 from labkit.commands.invalid_arguments import InvalidArgumentsError
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
@@ -64,6 +64,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="with --vote, let phones on your network reach the voting page (and nothing else) over plain HTTP",
     )
+    address_option.add_address(parser, "the voting page and its QR code")
 
 
 def run(args: argparse.Namespace) -> int:
@@ -76,6 +77,7 @@ def run(args: argparse.Namespace) -> int:
         raise InvalidArgumentsError(
             "--vote only works with --present.", do="Add --present LESSON, or omit --vote."
         )
+    address = address_option.chosen_address(args)
     if hub_user():
         say("You're on a JupyterHub, so your browser may not be able to reach a second JupyterLab.")
         say("  → To take the lessons in the hub's own, press Ctrl-C and open them in mine/.")
@@ -87,10 +89,16 @@ def run(args: argparse.Namespace) -> int:
     options = [WITHOUT_VOILA, *presentation.options(page)]
     if not args.vote:
         return serve(args, "JupyterLab", page, options)
-    from labkit.classroom.tls_proxy import own_address
+    from labkit.classroom.tls_proxy import interfaces_for, own_address
     from labkit.classroom.voting.server import voting_server
 
-    with voting_server(own_address() if args.lan else LOOPBACK) as voting:
+    host = LOOPBACK
+    if address:
+        address_option.warn_if_unknown(address)
+        host = interfaces_for(address)
+    elif args.lan:
+        host = own_address()
+    with voting_server(host, address=address) as voting:
         return serve(args, "JupyterLab", page, options, voting=voting)
 
 

@@ -20,6 +20,7 @@ from tornado.httpserver import HTTPServer
 from labkit.base.log import ignoring
 from labkit.base.open_files import raise_file_limit
 from labkit.base.ports import LOOPBACK
+from labkit.classroom.address import with_port
 from labkit.classroom.voting.phone_site import phone_server
 from labkit.classroom.voting.room import Room, Slide
 from labkit.classroom.voting.slide_panel import slide_state
@@ -41,9 +42,12 @@ class VotingServer:
 
 
 @contextlib.contextmanager
-def voting_server(host: str = LOOPBACK) -> Iterator[VotingServer]:
-    """Serve phones at this IP address during the block. Raises SetupError if the server can't start."""
-    command = [sys.executable, "-m", __name__, host]
+def voting_server(host: str = LOOPBACK, *, address: str | None = None) -> Iterator[VotingServer]:
+    """Listen for phones on the IP address ``host`` during the block. Raises SetupError if the server can't start.
+
+    ``address`` is the host name or IP address in the phones' URL (default: ``host``).
+    """
+    command = [sys.executable, "-m", __name__, host, address or host]
     # The server exits when its input closes, which also happens if this process is killed.
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
@@ -72,27 +76,29 @@ class _Slides(web.RequestHandler):
         self.finish(slide_state(self._room.current, self._phone_url))
 
 
-def _listen(server: HTTPServer, host: str, port: int) -> str:
-    listener = socket.create_server((host, port), backlog=BACKLOG)
+def _listen(server: HTTPServer, host: str, port: int) -> int:
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    listener = socket.create_server((host, port), family=family, backlog=BACKLOG)
     listener.setblocking(False)
     server.add_socket(listener)
-    return f"http://{host}:{listener.getsockname()[1]}"
+    return int(listener.getsockname()[1])
 
 
-def _listen_for_phones(server: HTTPServer, host: str) -> str:
+def _listen_for_phones(server: HTTPServer, host: str) -> int:
     for port in PORTS:
         with ignoring(OSError):
             return _listen(server, host, port)
     sys.exit(f"No port from {PORTS[0]} to {PORTS[-1]} is available at {host}.")
 
 
-async def _serve(host: str) -> None:
+async def _serve(host: str, address: str) -> None:
     room = Room()
     key = "".join(secrets.choice(KEY_LETTERS) for _ in range(KEY_LENGTH))
-    phone_url = f"{_listen_for_phones(phone_server(room, key), host)}/{key}"
+    phone_port = _listen_for_phones(phone_server(room, key), host)
+    phone_url = f"http://{with_port(address, phone_port)}/{key}"
     secret = secrets.token_hex(24)
     slides = web.Application([("/(.*)", _Slides, {"room": room, "secret": secret, "phone_url": phone_url})])
-    slides_url = f"{_listen(HTTPServer(slides), LOOPBACK, 0)}/{secret}"
+    slides_url = f"http://{LOOPBACK}:{_listen(HTTPServer(slides), LOOPBACK, 0)}/{secret}"
     print(phone_url, slides_url, flush=True)
     await asyncio.to_thread(sys.stdin.read)
 
@@ -103,4 +109,4 @@ if __name__ == "__main__":
     # Tornado would log the room's key and the voters' IP addresses.
     logging.getLogger("tornado").setLevel(logging.CRITICAL)
     raise_file_limit()
-    asyncio.run(_serve(sys.argv[1]))
+    asyncio.run(_serve(sys.argv[1], sys.argv[2]))
