@@ -61,7 +61,8 @@ class Workload:
         self.focus = focus or ""
         self.has_groups = any(task.key or task.task_class for task in tasks)
         self.total = len(tasks)
-        self.max_cost = max((task.cost for task in tasks), default=0.0) or 1.0
+        self.min_cost = min((task.cost for task in tasks), default=0.0)
+        self.max_cost = max((task.cost for task in tasks), default=0.0)
         self.numbered = self.total <= MAX_NUMBERED and all(
             task.label.isdecimal() or len(task.label) <= MAX_LABEL_LENGTH for task in tasks
         )

@@ -107,6 +107,7 @@ class LanePicture(Picture):
             "published": len(state.state) - self._tally.count(states.UNPUBLISHED),
             "done": self._done,
             "total": self._total,
+            "minCost": self._workload.min_cost,
             "maxCost": self._workload.max_cost,
             "numbered": self._workload.numbered,
             "queues": self._queues(),

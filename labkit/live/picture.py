@@ -132,6 +132,7 @@ class Picture:
             "final": self._final,
             "down": state.broker_down,
             "published": self._tally.total - self._tally.count(states.UNPUBLISHED),
+            "minCost": min(state.lowest_cost, state.highest_cost),
             "maxCost": state.highest_cost,
             "faults": faults or {},
             "metrics": self._metrics(),
@@ -374,7 +375,7 @@ class Picture:
         if delivery is None:
             return Slot(current=None, progress=0.0, pace=0.0)
         progress, pace = self._progress(worker, log, delivery)
-        token = self._token(delivery.task, "work")
+        token = self._token(delivery.task, "work forgotten" if delivery.acked_early else "work")
         return Slot(current=token, progress=round(progress, 3), pace=round(pace, 3))
 
     def _pool(self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks) -> Pool:

@@ -51,7 +51,8 @@ class RunState(TaskStates):
     def __init__(self, ledger: Ledger) -> None:
         self._whole_ledger = ledger
         self.ledger = ledger.before_cleanup()
-        self.highest_cost = 1.0  # of a task so far, in dots
+        self.highest_cost = 0.0  # of a task so far, in dots
+        self.lowest_cost = math.inf
         self.clock_start: float | None = None  # seconds of the ledger at the first task
         self.first_connections: dict[str, float] = {}  # by worker, in seconds of the ledger
         self.last_deliveries: dict[int, float] = {}  # by the worker's number
@@ -102,8 +103,9 @@ class RunState(TaskStates):
             task = self.ledger.task(self.ledger.task_id(number))
             cost = None if task is None else task.cost
             self._task_costs.append(cost)
-            if cost and cost > self.highest_cost:
-                self.highest_cost = cost
+            if cost is not None:
+                self.highest_cost = max(self.highest_cost, cost)
+                self.lowest_cost = min(self.lowest_cost, cost)
         worker_count = max(len(self.workers), max(columns[3]) + 1)
         self.apply(columns, self.ledger.notes, known, self.ledger.workers[:worker_count])
         self._read_connections(columns)

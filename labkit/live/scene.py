@@ -15,7 +15,7 @@ class Token(NamedTuple):
     task: int  # its number in the ledger
     label: str
     cost: float  # in dots
-    look: str  # CSS classes: where it is, then "again", "twice", "copy" or "transient"
+    look: str  # CSS classes: where it is, then "forgotten", "again", "twice", "copy" or "transient"
     deliveries: int
     row: int = 0  # of its queue
     group: int = 0  # the color of its class or customer, from 1; 0 for none

@@ -33,7 +33,7 @@ from labkit.live.scene import Scene
 from labkit.loads import Loads
 from labkit.panels import hands_on_controls as controls
 from labkit.panels import hands_on_news as news
-from labkit.panels.hands_on_setup import LONG, QUEUE, SECONDS_PER_DOT, SWITCHES, Edition, switch_value
+from labkit.panels.hands_on_setup import LONG, QUEUE, SECONDS_PER_DOT, SHORT, SWITCHES, Edition, switch_value
 from labkit.panels.runner import STOP_TIMEOUT
 from labkit.panels.workbench import Workbench
 
@@ -232,6 +232,7 @@ class HandsOnPanel:
 
     def _new_state(self, ledger: RecentLedger) -> RunState:
         state = RunState(ledger)
+        state.lowest_cost = SHORT
         state.highest_cost = LONG
         state.observations.seconds_per_dot = self.seconds_per_dot
         state.observations.queues[QUEUE if self.workbench is None else self.workbench.queue] = DeclaredQueue()

@@ -466,7 +466,7 @@ def test_every_click_in_the_hands_on_tab_shows_and_leaving_it_cleans_up(page, br
     page.locator(".lk-load-name", has_text="Dev").wait_for(timeout=RUN)
     page.get_by_role("button", name="Stop Dev").wait_for(timeout=RUN)
     too_large = OUTSIDE.replace(
-        ".lkp, .lkp-race, .lkp-page *", ".lkh, .lkh :not(.lk-task, .lk-answer, .lk-answer *)"
+        ".lkp, .lkp-race, .lkp-page *", ".lkh, .lkh :not(.lk-task, .lk-task *, .lk-answer, .lk-answer *)"
     )
     until(lambda: not page.evaluate(too_large), lambda: f"these to fit: {page.evaluate(too_large)}")
 

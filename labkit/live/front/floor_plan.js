@@ -2,14 +2,18 @@
 // picture never pushes the page around while it runs.
 import { clamp } from "./dom.js";
 import { hasPools } from "./slot_grid.js";
+import { costsDiffer } from "./task_widths.js";
 
 export const NARROW_BELOW = 620;  // px; a narrow picture has the queue above the workers
 export const ROOMY_CARD = 46;     // px of height from which a card has a line of its own for the worker's name
+export const ROOMY_TUBE = 350;    // px from which a queue without workers has room for its whole note
+const BESIDE_TUBE = 290;          // px that such a queue leaves for the producer and for its lost messages
 const WIDE_HEIGHT = 216;
 const NARROW_HEIGHT = 264;
 const LABEL_HEIGHT = 19;
 const TUBE_HEIGHT = 34;
 const TUBE_LEFT = 100;
+const TUBE_STRETCH = { left: 16, right: 22 };  // px that a queue takes from its wires for tasks of different widths
 const BIN_HEIGHT = 48;
 const QUEUE_BAND = 56;
 const ROOMY_PITCH = 54;
@@ -107,10 +111,11 @@ export function curve(from, to) {
 
 function widePlan(scene, width, smallCards) {
   const crowded = scene.workers.length > MAX_WORKER_ROWS;
-  const tubeWidth = Math.round(width * (queuesOnly(scene) ? 0.48 : crowded ? 0.22 : 0.27));
+  const tubeWidth = Math.round(queuesOnly(scene) ? clamp(width - BESIDE_TUBE, width * 0.48, ROOMY_TUBE) : width * (crowded ? 0.22 : 0.27));
   const single = scene.queues.length === 1;
   const room = WIDE_HEIGHT - (hasBinsBelow(scene) && !single ? BIN_HEIGHT + 4 : 0);
-  const queues = tubes(scene.queues.length, TUBE_LEFT, tubeWidth, single ? -LABEL_HEIGHT / 2 : 0, room);
+  const stretch = single && costsDiffer(scene) && !queuesOnly(scene) ? TUBE_STRETCH : { left: 0, right: 0 };
+  const queues = tubes(scene.queues.length, TUBE_LEFT - stretch.left, tubeWidth + stretch.left + stretch.right, single ? -LABEL_HEIGHT / 2 : 0, room);
   const left = TUBE_LEFT + tubeWidth + 46;
   const workerArea = { x: left, y: 0, w: width - left, h: WIDE_HEIGHT };
   return {

@@ -3,7 +3,8 @@
 import { clamp } from "./dom.js";
 import { lanePlan } from "./lane_plan.js";
 import { Layout, POOL_GAP, centerOf, inset, queueCounts, stateOf, toToken } from "./layout.js";
-import { lineUp, stack } from "./packing.js";
+import { fitsInRow, lineUp, sized } from "./packing.js";
+import { TaskScale, costsDiffer, labelWidth, longestLabel } from "./task_widths.js";
 
 const STRIPE_WIDTH = 5;      // px for a task in a strip, at most
 const MIN_TILE = 4;          // px for a finished task and the gap after it, in both directions
@@ -29,21 +30,23 @@ function briefName(name) {
   return name.replace(/^tasks\.(?!\d+$)/, "").replace(/^(\d+ more) queues$/, "$1");
 }
 
-// Return a task's cost as a share of the highest one. Even the shortest task has to remain visible.
-function workOf(token, lane) {
-  return clamp(token.cost / lane.maxCost, 0.1, 1);
-}
-
-// Return how many `tasks`, and how much `work`, fill a tray. All lanes share it, so that their trays can be compared.
+// Return how many `tasks` fill a tray, and the `most` that any has. All lanes share it, so that trays can be compared.
 function trayScale(lanes) {
-  const scale = { tasks: 1, work: 1 };
+  const scale = { tasks: 1, most: 1 };
   for (const lane of lanes) {
     for (const worker of lane.workers) {
       scale.tasks = Math.max(scale.tasks, worker.finished, lane.total / lane.workers.length);
-      scale.work = Math.max(scale.work, worker.tray.reduce((sum, token) => sum + workOf(toToken(token), lane), 0));
+      scale.most = Math.max(scale.most, worker.tray.length);
     }
   }
   return scale;
+}
+
+// Return the scale for a lane's tasks, or null if all of them have the same cost.
+function laneScale(lane, lanes, { bare, wide }) {
+  if (!costsDiffer(lane)) return null;
+  if (bare) return TaskScale.of(lane, STRIPE_WIDTH, wide ? 30 : 21, wide ? 45 : 30);
+  return TaskScale.of(lane, labelWidth(longestLabel(lanes)), wide ? 51 : 36, wide ? 72 : 40);
 }
 
 // A buffer's room also holds the worker's note or status.
@@ -66,18 +69,24 @@ export class LaneLayout extends Layout {
   constructor(race, index, width, height) {
     const lane = race.lanes[index];
     const plan = lanePlan(lane, width, height, race.final && race.lanes.every(hasEmptyBuffers));
-    super({ ...lane, legend: race.legend }, width, { ...plan, trayScale: trayScale(race.lanes) });
+    const trays = race.lanes.flatMap(({ workers }) => workers.map((worker) => worker.tray));
+    super({ ...lane, legend: race.legend }, width, { ...plan, trays, trayScale: trayScale(race.lanes) }, laneScale(lane, race.lanes, plan));
   }
 
   get maxTaskWidth() {
-    return this.plan.wide ? 52 : 34;
+    return Math.max(this.plan.wide ? 52 : 34, this.scale?.longest ?? 0);
   }
 
-  widthOf(token, squeeze = 1) {
+  equalWidth(token, squeeze) {
     const { bare, wide } = this.plan;
     const smallest = bare ? (wide ? 11 : 7) : Math.max(14, 3 + LETTER_WIDTH * token.label.length);
     const largest = bare ? this.maxTaskWidth * 0.6 : this.maxTaskWidth;
-    return Math.round(smallest + (largest - smallest) * squeeze * Math.min(1, token.cost / this.scene.maxCost));
+    return Math.round(smallest + (token.cost ? (largest - smallest) * squeeze : 0));
+  }
+
+  // A task without a label has its badge on top, where it takes no room.
+  toTokens(tokens) {
+    return tokens.map(toToken).map((token) => (this.plan.bare ? { ...token, span: 0 } : token));
   }
 
   addStrip(key, look, rectangle, letters, direction) {
@@ -85,9 +94,10 @@ export class LaneLayout extends Layout {
   }
 
   // Line up the first tasks, and draw the others as a strip behind them.
-  addWaiting(key, { tokens, count, strip }, room, place) {
+  addWaiting(key, { tokens: first, count, strip }, room, place) {
+    const tokens = this.toTokens(first);
     const reserve = clamp((count - tokens.length) * STRIPE_WIDTH, place.zone === "buffer" ? 22 : 14, room.w * 0.55);
-    const line = lineUp(tokens.map(toToken), count, room, { widthOf: this.widthOf.bind(this), final: this.scene.final, reserve });
+    const line = lineUp(tokens, count, room, this.lineScale(place.zone, tokens, count, room), reserve);
     const unlabeled = (box) => ({ ...box, look: `${box.look} sliver` });
     this.addTasks(room.h < MIN_LABELED_HEIGHT ? line.boxes.map(unlabeled) : line.boxes, place);
     if (line.hidden) {
@@ -123,7 +133,7 @@ export class LaneLayout extends Layout {
     const textWidth = 8 + 7 * text.length;
     this.part(`bin ${bin.title}`, `lk-bin inline ${bin.kind}`, frame, text);
     const room = inset({ ...frame, x: frame.x + textWidth, w: frame.w - textWidth }, 3, 3);
-    if (room.w > 0) this.addTasks(stack(bin.tokens.map(toToken), room, this.widthOf.bind(this)), { zone: "bin", queue: null });
+    if (room.w > 0) this.addTasks(this.pile("bin", this.toTokens(bin.tokens), room), { zone: "bin", queue: null });
   }
 
   // The slots leave room for the worker's name, and for some waiting tasks.
@@ -173,20 +183,30 @@ export class LaneLayout extends Layout {
     const label = { x: tray.x, y: centerOf(tray).y - 7.5, w: countWidth + 6, h: 15 };
     this.part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished - worker.skipped}`);
     const room = inset({ ...tray, x: tray.x + countWidth, w: tray.w - countWidth }, 0, Math.max(1, (tray.h - 20) / 2));
-    const oneByOne = this.plan.wide && !this.plan.bare && worker.tray.length === worker.finished;
-    const boxes = oneByOne ? this.lineUpFinished(worker, room) : this.addFinishedStrip(worker, room);
+    const scale = !this.plan.bare && worker.tray.length === worker.finished && this.finishedScale(room);
+    const boxes = scale ? this.lineUpFinished(worker, room, scale) : this.addFinishedStrip(worker, room);
     this.addTasks(boxes, { zone: "tray", worker: worker.name });
   }
 
-  // Each task is as wide as it was long, on the same scale in all lanes, so a tray shows how much work was done.
-  lineUpFinished(worker, room) {
-    const scale = Math.min(this.maxTaskWidth, room.w / this.plan.trayScale.work);
-    let x = room.x;
-    return worker.tray.map(toToken).map((token) => {
-      const w = scale * workOf(token, this.scene);
-      const look = w < 7 + LETTER_WIDTH * Math.max(2, token.label.length) ? `${token.look} sliver` : token.look;
-      x += w;
-      return { ...token, ...room, x: x - w, w: Math.max(2, w - 1), look };
+  // Return the scale on which the finished tasks of every lane fit in one row each, or null if they become tiles.
+  finishedScale(room) {
+    const trays = this.plan.trays.map((tray) => this.toTokens(tray));
+    const fits = (scale) => trays.every((tokens) => fitsInRow(tokens, room, scale));
+    if (this.scale) {
+      this.scales.tray = this.scales.tray.forPile(fits);
+      return fits(this.scales.tray) ? this.scales.tray : null;
+    }
+    const pitch = Math.min(this.maxTaskWidth, room.w / this.plan.trayScale.most);
+    return this.plan.wide ? { widthOf: () => Math.max(1, pitch - 1), gap: 1, hasSlivers: true } : null;
+  }
+
+  // All lanes use the same scale, so a tray shows how much work was done.
+  lineUpFinished(worker, room, scale) {
+    let { x } = room;
+    return this.toTokens(worker.tray).map((token) => {
+      const box = { ...room, ...sized(token, scale), x };
+      x += box.span + scale.gap;
+      return box;
     });
   }
 
@@ -209,7 +229,7 @@ export class LaneLayout extends Layout {
     else if (worker.trayStrip) this.addStrip(`strip ${worker.name}`, "tray", { ...room, w: stripe * worker.finished }, worker.trayStrip, "right");
     const first = worker.finished - worker.tray.length;
     return worker.tray.map(toToken).map((token, index) => {
-      const w = this.widthOf(token, 0.5);
+      const w = (this.scale ?? this.equalScale(0.5)).widthOf(token);
       const x = Math.min(room.x + (first + index) * stripe, room.x + room.w - w);
       return { ...token, ...room, x, w, look: `${token.look} merged` };
     });

@@ -1,23 +1,49 @@
 // Turn a scene into rectangles: `parts` (frames and labels), `tasks`, and the `wires` that tasks travel along.
 import { clamp } from "./dom.js";
-import { ROOMY_CARD, curve, floorPlan } from "./floor_plan.js";
+import { ROOMY_CARD, ROOMY_TUBE, curve, floorPlan } from "./floor_plan.js";
 import { outlineKey } from "./outline_motion.js";
-import { MAX_TASK_WIDTH, lineUp, stack, taskWidth } from "./packing.js";
+import { fitsInRow, lineUp, rowWidth, sliverScale, stack, stackLatest } from "./packing.js";
 import { fitsText, holdsLabel, slotGrid } from "./slot_grid.js";
+import { MAX_TASK_WIDTH, TaskScale, badgeWidth, costsDiffer, equalWidth, labelWidth, longestLabel } from "./task_widths.js";
 
 const SLOT_WIDTH = 22;
+const TASK_GAP = 3;  // px between tasks of equal cost
+const SLOT_MARGIN = 18;  // px between the slot on a roomy card and the finished tasks
 const BUFFER_LABEL_WIDTH = 44;
 export const POOL_GAP = 9;  // px between a pool and its buffer
 const POOL_SHARE = 0.62;  // of the room for tasks on a card, at most
 const OUTLINE_SHARE = 0.55;  // of a queue that outlines may take up when the ready tasks need the room too
 const SLIM_OUTLINE = 16;     // px for one digit, where room is short
-const ROOMY_TUBE = 340;      // px from which a queue without workers has room for its whole note
 const ROOMY_KEY = 220;       // px from which the whole key fits on two lines
 const TROUBLE = ["crashed", "killed", "connection lost", "disconnected", "reconnecting"];
 const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting", "starting", "removed"];
 
+function badgeOf(look, deliveries) {
+  if (look.includes("twice")) return "2×";
+  if (!look.includes("again") || look.includes("copy")) return "";
+  return deliveries > 2 ? `↻${deliveries}` : "↻";
+}
+
+// A token's `span` is the room that its label and its badge need side by side, or 0 if it has no badge.
 export function toToken([task, label, cost, look, deliveries, row, group]) {
-  return { task, label, cost, look, deliveries, row, group };
+  const badge = badgeOf(look, deliveries);
+  const span = badge ? labelWidth(label) + badgeWidth(badge) : 0;
+  return { task, label, cost, look, deliveries, row, group, badge, span };
+}
+
+// Center a task in a slot. Its badge is left out if it would stick out of the slot by more than `margin` px.
+function centeredIn(slot, token, w, margin = 0) {
+  const fits = token.span <= slot.w + margin;
+  const span = fits ? clamp(token.span, w, slot.w) : w;
+  return { ...token, badge: fits ? token.badge : "", x: slot.x + (slot.w - span) / 2, w };
+}
+
+// Return the scale for a picture of this `width`, or null if all of its tasks have the same cost.
+function scaleOf(scene, width) {
+  if (!costsDiffer(scene)) return null;
+  // At the preferred size, the queue has room for four long tasks and four that are a third as long.
+  const preferred = 3 * clamp(Math.floor(width / 56), 12, 20);
+  return TaskScale.of(scene, labelWidth(longestLabel([scene])), preferred, clamp(width / 11, MAX_TASK_WIDTH, 96));
 }
 
 export function stateOf(worker) {
@@ -46,12 +72,14 @@ export function inset({ x, y, w, h }, dx, dy) {
   return { x: x + dx, y: y + dy, w: w - 2 * dx, h: h - 2 * dy };
 }
 
-// At rest the workers' buffers are empty, so their room goes to the finished tasks if those need it for their numbers.
+// At rest the workers' buffers are empty, so their room goes to the finished tasks if those need it for their numbers
+// or their widths.
 export function layOut(scene, width, height = null) {
-  const layout = new Layout(scene, width, floorPlan(scene, width, false, height));
+  const scale = scaleOf(scene, width);
+  const layout = new Layout(scene, width, floorPlan(scene, width, false, height), scale);
   const atRest = scene.final && scene.workers.every((worker) => !worker.current && !worker.pool?.busy && !worker.waiting);
-  const cramped = [...layout.tasks.values()].some((task) => task.zone === "tray" && task.look.includes("sliver"));
-  return atRest && cramped ? new Layout(scene, width, floorPlan(scene, width, true, height)) : layout;
+  const cramped = scale || layout.squeezes.tray < 1;
+  return atRest && cramped ? new Layout(scene, width, floorPlan(scene, width, true, height), scale) : layout;
 }
 
 export class Layout {
@@ -61,11 +89,27 @@ export class Layout {
   wires = [];         // { points, look }
   inlets = [];        // by queue: the way from the producer
   routes = new Map(); // by worker's name: { wires (by queue), card, slot, buffer, queue, button, roomy }
+  squeezes = { queue: 1, buffer: 1, tray: 1, bin: 1 };  // by zone, if all tasks have the same cost
 
-  constructor(scene, width, plan) {
+  // The `scale` is null if all tasks have the same cost.
+  constructor(scene, width, plan, scale) {
     this.scene = scene;
     this.width = width;
     this.plan = plan;
+    this.scale = scale;
+    this.scales = { queue: scale, buffer: scale, tray: scale, bin: scale };
+    this.addAll();
+    // If one worker's tasks had to shrink, so do those of the workers before it. Otherwise, they couldn't be compared.
+    if (Object.keys(this.scales).some((zone) => this.scales[zone] !== scale || this.squeezes[zone] < 1)) {
+      for (const added of [this.parts, this.tasks, this.outlines]) added.clear();
+      this.wires = [];
+      this.inlets = [];
+      this.addAll();
+    }
+  }
+
+  addAll() {
+    const { scene } = this;
     this.addProducer();
     scene.queues.forEach((queue, index) => this.addQueue(queue, index));
     scene.bins.forEach((bin, index) => this.addBin(bin, this.plan.bins[index]));
@@ -82,8 +126,44 @@ export class Layout {
     }
   }
 
-  widthOf(token, squeeze = 1) {
-    return taskWidth(token, this.scene.maxCost, squeeze);
+  equalWidth(token, squeeze) {
+    return equalWidth(token, squeeze);
+  }
+
+  equalScale(squeeze) {
+    return { widthOf: (token) => this.equalWidth(token, squeeze), gap: TASK_GAP };
+  }
+
+  // Return the scale for the first of these `squeezes` at which a zone's equal tasks fit, or else for the last one.
+  squeezeUntil(fits, zone, squeezes) {
+    const remaining = squeezes.filter((squeeze) => squeeze <= this.squeezes[zone]);
+    this.squeezes[zone] = remaining.find((squeeze) => fits(this.equalScale(squeeze))) ?? remaining.at(-1);
+    return this.equalScale(this.squeezes[zone]);
+  }
+
+  toTokens(tokens) {
+    return tokens.map(toToken);
+  }
+
+  // Return the scale for a line of tasks in a `zone`. Where room is short, the tasks shrink.
+  lineScale(zone, tokens, count, room) {
+    const fits = (scale) => fitsInRow(tokens, room, scale);
+    if (this.scale) {
+      this.scales[zone] = this.scales[zone].forLine((scale) => count === tokens.length && fits(scale));
+      return this.scales[zone];
+    }
+    return this.squeezeUntil(fits, zone, [1, 0.75, 0.5, this.scene.final ? 0 : 0.3]);
+  }
+
+  // Return the boxes of a pile in a `zone`, where the largest pile has `most` tasks.
+  pile(zone, tokens, room, most = tokens.length) {
+    const fits = (scale) => stack(tokens, room, scale).length === tokens.length;
+    if (this.scale) {
+      this.scales[zone] = this.scales[zone].forPile(fits);
+      return stackLatest(tokens, room, this.scales[zone]);
+    }
+    const scale = this.squeezeUntil(fits, zone, [1, 0.6, 0.3, 0]);
+    return stackLatest(tokens, room, fits(scale) ? scale : sliverScale(most, room));
   }
 
   part(key, look, rectangle, ...texts) {
@@ -98,8 +178,9 @@ export class Layout {
     }
   }
 
-  addLine(key, tokens, count, room, place) {
-    const line = lineUp(tokens.map(toToken), count, room, { widthOf: this.widthOf.bind(this), final: this.scene.final });
+  addLine(key, waiting, count, room, place) {
+    const tokens = this.toTokens(waiting);
+    const line = lineUp(tokens, count, room, this.lineScale(place.zone, tokens, count, room));
     this.addTasks(line.boxes, place);
     if (line.hidden) this.part(`more ${key}`, "lk-more overflow", { ...room, w: Math.max(line.left - room.x, 26) }, `+${line.hidden}`);
     return line;
@@ -118,14 +199,11 @@ export class Layout {
   }
 
   addHint() {
-    const sized = [...this.tasks.values()].filter((task) => !task.look.includes("sliver"));
-    // A longer label also makes a task wider, so only tasks with labels of equal length are compared.
-    const showsCost = (a, b) => a.cost > b.cost && a.w > b.w && a.label.length === b.label.length;
-    const widths = sized.some((a) => sized.some((b) => showsCost(a, b))) ? "\nWider tasks take longer." : "";
+    const widths = this.scale ? "\nWider tasks take longer." : "";
     this.part("hint", "lk-hint", this.plan.hint, `Click a task to see its history.${widths}`);
   }
 
-  // Say what the outlines are, or why there are none.
+  // Say what the outlines are, or why there are none. In a result without outlines, explain the badges instead.
   addKey() {
     const { queues, workers } = this.scene;
     const single = queues.length === 1;
@@ -134,18 +212,23 @@ export class Layout {
       this.part("key", "lk-key outlined", place, single ? "RabbitMQ's copy, kept until the ack" : "RabbitMQ's copy");
     } else if (single && workers.length && workers.every((worker) => worker.setting.startsWith("auto-ack"))) {
       const detail = place.w < ROOMY_KEY ? "after delivery" : "of a message that it has delivered";
-      this.part("key", "lk-key", place, `Auto-ack: RabbitMQ keeps no copy ${detail}`);
+      const dashed = [...this.tasks.values()].some((task) => task.look.includes("forgotten"));
+      this.part("key", dashed ? "lk-key forgotten" : "lk-key", place, `Auto-ack: RabbitMQ keeps no copy ${detail}`);
+    } else if (single && this.scene.final && [...this.tasks.values()].some((task) => task.badge.startsWith("↻"))) {
+      this.part("key", "lk-key again", place, "redelivered");
     }
   }
 
   // Line up a queue's unacknowledged messages at its head, and return the room that is left for the ready ones.
   addOutlines(queue, index, room) {
     if (!queue.unacked) return room;
-    const readyWidth = queue.tokens.reduce((sum, token) => sum + this.widthOf(toToken(token), 0.5) + 3, 0);
-    const w = Math.max(room.w * OUTLINE_SHARE, room.w - readyWidth);
+    const ready = this.toTokens(queue.tokens);
+    const outlines = this.toTokens(queue.outlines);
+    const shared = this.scale && this.lineScale("queue", [...outlines, ...ready], queue.unacked + queue.count, room);
+    const w = Math.max(room.w * OUTLINE_SHARE, room.w - rowWidth(ready, shared ?? this.equalScale(0.5)));
+    const head = { ...room, x: room.x + room.w - w, w };
     const countWidth = Math.min(w, 12 + 8 * String(queue.unacked).length);
-    const widthOf = (token, squeeze) => Math.min(this.widthOf(token, 0), squeeze || token.label.length > 1 ? Infinity : SLIM_OUTLINE);
-    const line = lineUp(queue.outlines.map(toToken), queue.unacked, { ...room, x: room.x + room.w - w, w }, { widthOf, final: true, reserve: countWidth + 3 });
+    const line = lineUp(outlines, queue.unacked, head, shared ?? this.equalOutlineScale(outlines, head), countWidth + 3);
     for (const box of line.boxes) this.outlines.set(outlineKey(box.task), { ...box, zone: "queue", queue: index });
     let { left } = line;
     if (line.hidden) {
@@ -153,6 +236,12 @@ export class Layout {
       left -= countWidth + 3;
     }
     return { ...room, w: Math.max(0, left - room.x) };
+  }
+
+  equalOutlineScale(outlines, room) {
+    const plain = this.equalScale(0);
+    if (fitsInRow(outlines, room, plain)) return plain;
+    return { ...plain, widthOf: (token) => Math.min(plain.widthOf(token), token.label.length > 1 ? Infinity : SLIM_OUTLINE) };
   }
 
   // Add a queue's frame and the wire from the producer, and return the queue's state.
@@ -205,7 +294,7 @@ export class Layout {
       this.part(`${key} name`, `lk-label ${bin.kind}`, { ...frame, h: 18 }, bin.title, isQueue ? "dead-letter queue" : "", String(bin.count));
       room = inset(tube, 5, 4);
     }
-    this.addTasks(stack(bin.tokens.map(toToken), room, this.widthOf.bind(this)), { zone: "bin", queue: bin.beside });
+    this.addTasks(this.pile("bin", this.toTokens(bin.tokens), room), { zone: "bin", queue: bin.beside });
   }
 
   addWorker(worker, { card, tray }) {
@@ -216,8 +305,9 @@ export class Layout {
     const lane = roomy
       ? { x: card.x + 6, y: card.y + 23, w: card.w - 12, h: card.h - 28 }
       : inset({ ...card, x: card.x + nameWidth, w: card.w - nameWidth }, 3, Math.max(1, (card.h - 26) / 2));
-    const grid = worker.pool && this.gridOf(worker.pool, roomy ? lane : { ...lane, y: card.y + 2, h: card.h - 4 }, tray ? POOL_SHARE : 1, MAX_TASK_WIDTH + 6);
-    const slotWidth = grid ? grid.frame.w : Math.min(lane.w, MAX_TASK_WIDTH + 6);
+    const roomySlot = Math.max(MAX_TASK_WIDTH, this.scale?.longest ?? 0) + 6;
+    const grid = worker.pool && this.gridOf(worker.pool, roomy ? lane : { ...lane, y: card.y + 2, h: card.h - 4 }, tray ? POOL_SHARE : 1, roomySlot);
+    const slotWidth = grid ? grid.frame.w : Math.min(lane.w, roomySlot);
     const slot = grid ? grid.frame : { ...lane, x: lane.x + lane.w - slotWidth, w: slotWidth };
     const buffer = inset({ ...lane, w: lane.w - slotWidth - (grid ? POOL_GAP : 5) }, 0, lane.h > 26 ? (lane.h - 26) / 2 : 1);
 
@@ -232,7 +322,7 @@ export class Layout {
       if (state && tray && !worker.waiting) this.part(`status ${name}`, `lk-more ${state}`, buffer, worker.status);
     }
     if (grid) this.addPool(worker, grid, Boolean(tray));
-    else this.addSlot(worker, slot, buffer);
+    else this.addSlot(worker, slot, buffer, roomy ? SLOT_MARGIN : 0);
     if (tray) this.addBuffer(worker, buffer, state, roomy);
 
     const wires = this.addWires(worker, card, centerOf(roomy ? lane : card));
@@ -241,12 +331,12 @@ export class Layout {
   }
 
   // The place where a worker processes a task, which is level with its buffer.
-  addSlot(worker, slot, buffer) {
+  addSlot(worker, slot, buffer, margin = 0) {
     this.part(`slot ${worker.name}`, "lk-slot working", slot);
     if (!worker.current) return;
-    const token = toToken(worker.current);
-    const w = Math.min(this.widthOf(token), slot.w - 2);
-    const box = { ...token, x: slot.x + (slot.w - w) / 2, y: buffer.y, w, h: buffer.h };
+    const [token] = this.toTokens([worker.current]);
+    const w = this.scale ? this.scale.within(slot.w - 2).widthOf(token) : Math.min(this.equalWidth(token, 1), slot.w - 2);
+    const box = { ...centeredIn(slot, token, w, margin), y: buffer.y, h: buffer.h };
     this.addTasks([box], { zone: "work", worker: worker.name, progress: worker.progress, pace: worker.pace });
   }
 
@@ -256,7 +346,7 @@ export class Layout {
     return slotGrid(pool.slots.length, { ...room, x: room.x + room.w - w, w }, maxWidth);
   }
 
-  // Each running task fills its slot. Slots that are too many to draw become one bar, which shows how many are busy.
+  // A running task fills its slot, unless costs differ. Slots that are too many to draw become one bar, which shows how many are busy.
   addPool({ name, pool }, { frame, cells }, hasBuffer) {
     if (hasBuffer) this.part(`divider ${name}`, "lk-divider", { ...frame, x: frame.x - (POOL_GAP + 1) / 2, w: 1 });
     if (!cells.length) {
@@ -268,9 +358,11 @@ export class Layout {
       const { current, progress, pace } = pool.slots[index];
       this.part(`pool ${name} ${index}`, `lk-slot working pooled ${current ? "busy" : "free"}`, cell);
       if (!current) return;
-      const token = toToken(current);
+      const [token] = this.toTokens([current]);
       const fits = holdsLabel(cell) && fitsText(token.label, cell);
-      const box = { ...token, ...cell, look: fits ? token.look : `${token.look} sliver` };
+      const scale = fits ? this.scale : this.scale?.withSlivers();
+      const w = scale ? scale.within(cell.w).widthOf(token) : cell.w;
+      const box = { ...cell, ...centeredIn(cell, token, w), look: fits ? token.look : `${token.look} sliver` };
       this.addTasks([box], { zone: "work", worker: name, progress, pace });
     });
   }
@@ -318,6 +410,6 @@ export class Layout {
       room = inset({ ...tray, x: tray.x + 36, w: tray.w - 36 }, 0, tray.h > 43 ? 0 : Math.max(1, (tray.h - 22) / 2));
     }
     const most = Math.max(...this.scene.workers.map((other) => other.tray.length));
-    this.addTasks(stack(worker.tray.map(toToken), room, this.widthOf.bind(this), most), { zone: "tray", worker: worker.name });
+    this.addTasks(this.pile("tray", this.toTokens(worker.tray), room, most), { zone: "tray", worker: worker.name });
   }
 }

@@ -49,6 +49,7 @@ function wirePath(points) {
 
 function describe(task, scene) {
   const words = [`Task ${task.label}`, scene.legend?.[task.group - 1], TASK_STATES[task.look.split(" ")[0]], task.worker];
+  if (task.look.startsWith("work forgotten")) words.push("already deleted from the queue");
   if (task.deliveries > 1) words.push(`delivered ${task.deliveries} times`);
   if (task.look.includes("twice")) words.push("done more than once");
   if (task.look.includes("copy")) words.push("never acknowledged");
@@ -56,10 +57,11 @@ function describe(task, scene) {
   return words.filter(Boolean).join(", ");
 }
 
-function badge(task) {
-  if (task.look.includes("twice")) return "2×";
-  if (!task.look.includes("again") || task.look.includes("copy")) return "";
-  return task.deliveries > 2 ? `↻${task.deliveries}` : "↻";
+// A task or an outline has its label in an element of its own, so that a long one is cut off before the badge.
+function addLabeled(parent, attributes) {
+  const element = add(parent, "div", attributes);
+  add(element, "span");
+  return element;
 }
 
 export class Stage {
@@ -92,10 +94,10 @@ export class Stage {
       if (countText) setText(this.#parts.get(key).lastChild, countText(lag));
     }
     for (const [key, task] of layout.tasks) this.#place(this.#tasks.get(key), task, offsets.get(key), age);
-    reconcile(this.outlineLayer, this.#outlines, outlines, (parent) => add(parent, "div"), (element, outline, key) => {
-      setText(element, outline.label);
+    reconcile(this.outlineLayer, this.#outlines, outlines, (parent) => addLabeled(parent), (element, outline, key) => {
+      setText(element.firstChild, outline.label);
       setAttribute(element, "title", describe(outline, layout.scene));
-      setAttribute(element, "data-badge", badge(outline));
+      setAttribute(element, "data-badge", outline.badge);
       this.#place(element, outline, offsets.get(key), age, "lk-outline");
     });
     reconcile(
@@ -126,12 +128,12 @@ export class Stage {
     });
     reconcile(
       this.taskLayer, this.#tasks, layout.tasks,
-      (parent) => add(parent, "div", { role: "button", tabindex: -1 }),
+      (parent) => addLabeled(parent, { role: "button", tabindex: -1 }),
       (element, task) => {
-        setText(element, task.label);
+        setText(element.firstChild, task.label);
         setAttribute(element, "title", describe(task, layout.scene));
         setAttribute(element, "data-task", String(task.task));
-        setAttribute(element, "data-badge", badge(task));
+        setAttribute(element, "data-badge", task.badge);
       },
     );
     // The tasks are a single stop for the Tab key.
