@@ -10,6 +10,7 @@ from pathlib import Path
 from labkit.base.paths import has_content, write_private
 
 NAMES = ("localhost", "127.0.0.1")
+MAX_COMMON_NAME_LENGTH = 64  # characters, in X.509; clients look at the other names anyway
 
 
 class Certificates:
@@ -29,7 +30,7 @@ class Certificates:
         import trustme
 
         authority = trustme.CA(organization_name="work-queue lab")
-        node = authority.issue_cert(*self.names, common_name=self.names[0])
+        node = authority.issue_cert(*self.names, common_name=self.names[0][:MAX_COMMON_NAME_LENGTH])
         for file, content in (
             (self.authority, authority.cert_pem),
             (self.authority_key, authority.private_key_pem),
@@ -40,6 +41,11 @@ class Certificates:
     @property
     def fingerprint(self) -> str:
         """The SHA-256 fingerprint as browsers show it: "AB:CD:…"."""
-        _, begin, rest = self.node.read_text(encoding="ascii").partition(ssl.PEM_HEADER)
-        certificate = ssl.PEM_cert_to_DER_cert(begin + rest.partition(ssl.PEM_FOOTER)[0] + ssl.PEM_FOOTER)
-        return hashlib.sha256(certificate).digest().hex(":").upper()
+        return fingerprint_of(self.node.read_text(encoding="ascii"))
+
+
+def fingerprint_of(pem: str) -> str:
+    """Return the SHA-256 fingerprint of the first certificate in a PEM text, as browsers show it."""
+    _, begin, rest = pem.partition(ssl.PEM_HEADER)
+    certificate = ssl.PEM_cert_to_DER_cert(begin + rest.partition(ssl.PEM_FOOTER)[0] + ssl.PEM_FOOTER)
+    return hashlib.sha256(certificate).digest().hex(":").upper()

@@ -7,6 +7,7 @@ https://jupyterhub.readthedocs.io
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import json
 import os
@@ -32,6 +33,7 @@ from labkit.base.ports import LOOPBACK, port_free
 from labkit.brokers import Broker
 from labkit.brokers.ports import free_port
 from labkit.brokers.private_broker import ERLANG_PROCESSES
+from labkit.classroom.own_certificate import OwnCertificate
 from labkit.classroom.roster import CLASS, Member, Roster
 from labkit.classroom.sandbox import Sandbox
 from labkit.classroom.tls_proxy import TlsProxy
@@ -81,7 +83,8 @@ def environment(member: Member, roster: Roster, broker: Broker, *, alone: str = 
 class Hub:
     """A running hub; members open its ``url`` and type their codes. ``close()`` ends it with all servers."""
 
-    fingerprint = ""  # of the certificate that browsers warn of; without ``lan`` there is none
+    fingerprint = ""  # of the certificate that browsers warn of, if there is one
+    broker_ports: tuple[int, ...] = ()  # what ``labkit join`` connects to, with ``lan``
 
     def __init__(
         self,
@@ -92,11 +95,14 @@ class Hub:
         alone: str = "",
         lan: bool = False,
         sandbox: Sandbox | None = None,
+        address: str | None = None,
+        certificate: OwnCertificate | None = None,
     ) -> None:
         """Start the hub; ``alone`` names lessons for which each learner gets a private node.
 
-        With ``lan`` the page is open to the network, encrypted; else only to this machine. Raises SetupError if the hub
-        does not start.
+        With ``lan`` the page is open to the network, encrypted; else only to this machine. ``address`` and
+        ``certificate`` then replace this machine's IP address and the self-signed certificate. Raises SetupError if the
+        hub does not start.
         """
         # A sandbox can't see a node that was left running, and would start a second one on the same files.
         end_leftover_nodes(roster)
@@ -105,18 +111,21 @@ class Hub:
         self._proxies: list[TlsProxy] = []
         directions: dict[str, object] = {}
         if lan:
-            for outer, inner in (
-                (port, f"http://{LOOPBACK}:{inside}"),
-                (free_port("amqp"), broker.amqp_url),
-                (free_port("management"), broker.management_url or ""),
-            ):
-                self._proxies.append(TlsProxy(roster.home, port=outer, inner=inner))
-            page, amqp, management = self._proxies
-            self.url, self.fingerprint = page.url, page.fingerprint
+            proxy = functools.partial(TlsProxy, roster.home, address=address)
+            page = proxy(port=port, inner=f"http://{LOOPBACK}:{inside}", certificate=certificate)
+            # These keep the class's own CA, which ``labkit join`` gets from the page. So a laptop can connect to the
+            # broker whoever has signed the teacher's certificate, and after it has been renewed.
+            amqp = proxy(port=free_port("amqp"), inner=broker.amqp_url)
+            management = proxy(port=free_port("management"), inner=broker.management_url or "")
+            self._proxies = [page, amqp, management]
+            self.url = page.url
+            self.broker_ports = (amqp.port, management.port)
+            if certificate is None or certificate.is_self_signed:
+                self.fingerprint = page.fingerprint
             directions = {
                 "amqp": amqp.port,
                 "management": management.port,
-                "authority": page.authority.read_text(encoding="utf-8"),
+                "authority": amqp.authority.read_text(encoding="utf-8"),
                 "alone": alone,
                 "votes": roster.account(CLASS, broker),
             }
@@ -132,6 +141,7 @@ class Hub:
             "token": token,
             "alone": alone,
             "bubblewrap": str(sandbox.program) if sandbox else "",
+            "hidden": [str(certificate.key)] if certificate else [],
             "ports": [inside if lan else port, *others],
             "directions": directions,
         }

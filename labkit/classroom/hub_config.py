@@ -77,7 +77,8 @@ class Server(SimpleLocalProcessSpawner):
         directory = folder
         self.cmd = SERVER
         if settings["bubblewrap"]:
-            self.cmd = sandbox.Sandbox(Path(settings["bubblewrap"]), home).command(folder, SERVER)
+            hidden = tuple(map(Path, settings["hidden"]))
+            self.cmd = sandbox.Sandbox(Path(settings["bubblewrap"]), home, hidden).command(folder, SERVER)
             directory = home
         (home / SERVER_LOGS).mkdir(exist_ok=True)
         with (home / SERVER_LOGS / f"{self.user.name}.log").open("wb") as log:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import secrets
+import socket
 import ssl
 from pathlib import Path
 from urllib.parse import quote, urlsplit
@@ -12,7 +12,10 @@ from urllib.parse import quote, urlsplit
 import urllib3
 
 from labkit.base.ca_file import trusting
+from labkit.base.log import ignoring
 from labkit.base.paths import write_private
+from labkit.brokers.certificates import fingerprint_of
+from labkit.classroom.address import with_port
 from labkit.classroom.roster import CLASS
 from labkit.errors import AccessRefusedError, BrokerError, SetupError, UsageError
 from labkit.lesson import votes
@@ -38,12 +41,24 @@ def fingerprint(address: str) -> str:
     """Return the SHA-256 fingerprint of the certificate at this address, as the teacher's screen shows it."""
     try:
         text = ssl.get_server_certificate(_host_and_port(address), timeout=ANSWER_TIMEOUT)
-        return hashlib.sha256(ssl.PEM_cert_to_DER_cert(text)).digest().hex(":").upper()
+        return fingerprint_of(text)
     except (OSError, ValueError) as error:
         raise SetupError(
             f"Couldn't reach a class at {address} ({error}).",
             do="Check the address and your network connection.",
         ) from error
+
+
+def verified_fingerprint(address: str) -> str | None:
+    """Return the fingerprint if a CA that this machine trusts has signed the certificate for this address, or None."""
+    host, port = _host_and_port(address)
+    with (
+        ignoring(OSError),
+        socket.create_connection((host, port), ANSWER_TIMEOUT) as connection,
+        ssl.create_default_context().wrap_socket(connection, server_hostname=host) as encrypted,
+    ):
+        return fingerprint_of(ssl.DER_cert_to_PEM_cert(encrypted.getpeercert(binary_form=True) or b""))
+    return None
 
 
 def join(address: str, code: str, trusted: str, home: Path) -> dict[str, str]:
@@ -81,13 +96,13 @@ def join(address: str, code: str, trusted: str, home: Path) -> dict[str, str]:
         ) from error
     write_private(authority := home / "class-authority.pem", certificate)
     user = quote(name, safe="")
-    broker = f"amqps://{user}:{quote(password, safe='')}@{host}:{amqp}"
+    broker = f"amqps://{user}:{quote(password, safe='')}@{with_port(host, amqp)}"
     # A class of an earlier release says nothing of these.
     labs, alone, votes_vhost = (directions.get(key, "") for key in ("labs", "alone", "votes"))
     return {
         "LABKIT_BROKER": "remote",
         "LABKIT_AMQP_URL": f"{broker}/{user}",
-        "LABKIT_MANAGEMENT_URL": f"https://{host}:{management}",
+        "LABKIT_MANAGEMENT_URL": f"https://{with_port(host, management)}",
         "LABKIT_PROMETHEUS_URL": "",
         "LABKIT_VHOST": ",".join(map(str, labs)),
         "LABKIT_NAME": name,

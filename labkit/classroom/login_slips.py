@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from html import escape
+import re
+from html import escape, unescape
 from pathlib import Path
 
+from labkit.base.log import ignoring
 from labkit.base.paths import write_private
 from labkit.classroom.roster import TEACHER, Roster
 
 FILE = "login-slips.html"
+ADDRESS_ON_SLIP = re.compile(r"Open <b>(https?://[^<\s]+)</b>")
 PAGE = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -31,6 +34,19 @@ Print it, cut it up, and give each learner one slip.</p></header>
 """
 
 
+def address_on_slips(roster: Roster) -> str | None:
+    """Return the address on the slips that were written last, or None if there are none."""
+    with ignoring(OSError):
+        page = _file(roster).read_text(encoding="utf-8", errors="replace")
+        if slip := ADDRESS_ON_SLIP.search(page):
+            return unescape(slip[1])
+    return None
+
+
+def _file(roster: Roster) -> Path:
+    return roster.folder(roster[TEACHER]) / FILE
+
+
 def write_slips(roster: Roster, address: str, fingerprint: str = "") -> Path:
     """Write a slip for each learner into the teacher's folder, and return the file."""
     certificate = (
@@ -44,6 +60,6 @@ def write_slips(roster: Roster, address: str, fingerprint: str = "") -> Path:
         f"{certificate}</section>"
         for member in roster.learners
     )
-    file = roster.folder(roster[TEACHER]) / FILE
+    file = _file(roster)
     write_private(file, PAGE.format(slips=slips))
     return file

@@ -40,10 +40,14 @@ INSTALL_ADVICE = "Install your system's bubblewrap package, then start the class
 
 @dataclass(frozen=True)
 class Sandbox:
-    """The sandboxes of the class in the folder ``home``. ``program`` is bubblewrap's ``bwrap``."""
+    """The sandboxes of the class in the folder ``home``. ``program`` is bubblewrap's ``bwrap``.
+
+    Learners can't read the ``hidden`` files, even in a folder that they can see.
+    """
 
     program: Path
     home: Path
+    hidden: tuple[Path, ...] = ()
 
     def command(self, folder: Path, command: Sequence[str]) -> list[str]:
         """Return a command line that runs ``command`` in ``folder``, the only folder that it can change.
@@ -57,7 +61,7 @@ class Sandbox:
                 do="Replace the link with a real folder.",
             )
         readable = sandbox_files.readable_paths()
-        private = sandbox_files.private_paths(self.home)
+        private = [*sandbox_files.private_paths(self.home), *self.hidden]
         mounts = sandbox_files.mount_options(readable, private, folder)
         return [str(self.program), *ISOLATION, *mounts, "--chdir", str(folder), "--", *command]
 

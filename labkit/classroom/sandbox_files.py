@@ -23,6 +23,8 @@ SYSTEM = (
     # Often a link to a folder that isn't shown.
     "/etc/resolv.conf",
 )
+# Hidden as a whole, because they also hold earlier keys, and a certificate may be renewed during a class.
+KEY_FOLDERS = ("/etc/ssl/private", "/etc/pki/tls/private", "/etc/letsencrypt")
 # Not the whole checkout, which also has the teacher's notebooks and exports, and perhaps a password in .git.
 CHECKOUT_PARTS = (
     "labkit",
@@ -60,7 +62,7 @@ def readable_paths() -> list[Path]:
 
 def private_paths(home: Path) -> list[Path]:
     """Return what stays hidden even if it's inside a readable folder, such as /opt. ``home`` is the class's folder."""
-    paths = [home, Path.home(), state_path(), usual_state_path()]
+    paths = [home, Path.home(), state_path(), usual_state_path(), *map(Path, KEY_FOLDERS)]
     if not INSTALLED:
         paths.append(ROOT)
     if course := current_course():

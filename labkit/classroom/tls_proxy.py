@@ -17,8 +17,9 @@ import psutil
 
 from labkit.base.ca_file import authority
 from labkit.base.log import ignoring
-from labkit.brokers.certificates import NAMES, Certificates
-from labkit.classroom.address import address_families
+from labkit.brokers.certificates import NAMES, Certificates, fingerprint_of
+from labkit.classroom.address import address_families, ip_address, with_port
+from labkit.classroom.own_certificate import OwnCertificate
 from labkit.errors import PortTakenError, SetupError
 
 ALL_INTERFACES = "0.0.0.0"
@@ -30,22 +31,37 @@ CHUNK = 65536  # bytes that are read at a time
 class TlsProxy:
     """A proxy from ``url`` to the server at the URL ``inner``, open until ``close()``.
 
-    Its certificate is kept in ``home``, and browsers show its ``fingerprint``. Raises PortTakenError if another program
-    uses the port, and SetupError if this machine has no network.
+    ``address`` is the host in ``url`` (default: this machine's IP address). Without the teacher's ``certificate``, it
+    uses one that the class's own ``authority`` has signed, which is kept in ``home``. Raises PortTakenError if another
+    program uses the port, and SetupError if this machine has no network.
     """
 
-    def __init__(self, home: Path, *, port: int, inner: str) -> None:
-        host = own_address()
-        certificates = Certificates(home / host, [host, *NAMES])
-        certificates.create()
-        self.url, self.port, self.fingerprint = f"https://{host}:{port}", port, certificates.fingerprint
-        self.authority = certificates.authority
+    def __init__(
+        self,
+        home: Path,
+        *,
+        port: int,
+        inner: str,
+        address: str | None = None,
+        certificate: OwnCertificate | None = None,
+    ) -> None:
+        host = address or own_address()
+        self.url = f"https://{with_port(host, port)}"
+        self.port = port
+        self._interfaces = interfaces_for(host)
+        generated = _generated_certificates(home, host)
+        self.authority = generated.authority
+        if certificate:
+            self.fingerprint = fingerprint_of(certificate.pem)
+            self._tls = certificate.tls
+        else:
+            self.fingerprint = generated.fingerprint
+            self._tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+            self._tls.load_cert_chain(generated.node)
         server = urlsplit(inner)
         self._server = server.hostname, server.port or USUAL_PORTS[server.scheme]
         encrypted = server.scheme in ("https", "amqps")
         self._server_tls = ssl.create_default_context(cafile=authority()) if encrypted else None
-        self._tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        self._tls.load_cert_chain(certificates.node)
         opened: Future[None] = Future()
         self._thread = threading.Thread(target=lambda: asyncio.run(self._serve(opened)), daemon=True)
         self._thread.start()
@@ -59,7 +75,7 @@ class TlsProxy:
     async def _serve(self, opened: Future[None]) -> None:
         self._loop, self._ended = asyncio.get_running_loop(), asyncio.Event()
         try:
-            server = await asyncio.start_server(self._enter, ALL_INTERFACES, self.port, ssl=self._tls)
+            server = await asyncio.start_server(self._enter, self._interfaces, self.port, ssl=self._tls)
         except OSError as error:
             opened.set_exception(error)
             return
@@ -77,6 +93,20 @@ class TlsProxy:
         """Close the port and all connections."""
         self._loop.call_soon_threadsafe(self._ended.set)
         self._thread.join()
+
+
+def _generated_certificates(home: Path, host: str) -> Certificates:
+    """Return the class's own certificates for a host, which are created the first time that it's used."""
+    # A host's name could also be that of another file of the class, such as "node" or "work".
+    folder = home / host if ip_address(host) else home / "names" / host
+    certificates = Certificates(folder, [host, *NAMES])
+    try:
+        certificates.create()
+    except UnicodeError as error:  # IDNA reserves names such as "ab--c"
+        raise SetupError(
+            f"The lab can't create a certificate for {host} ({error}).", do="Choose another --address."
+        ) from error
+    return certificates
 
 
 async def _forward(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -19,12 +19,16 @@ from typing import TYPE_CHECKING
 from labkit.base.ports import port_free
 from labkit.base.progress import say, say_if_possible, waiting
 from labkit.base.words import some
-from labkit.commands import arguments, start_command
+from labkit.classroom.own_certificate import OwnCertificate, load_certificate
+from labkit.commands import address_option, arguments, start_command
+from labkit.commands.invalid_arguments import InvalidArgumentsError, blaming_arguments
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
-from labkit.setup.course_folder import notebooks_in
+from labkit.setup.course_folder import current_course, notebooks_in
 
 if TYPE_CHECKING:
+    from labkit.classroom.hub import Hub
+    from labkit.classroom.roster import Roster
     from labkit.classroom.sandbox import Sandbox
 
 HOME = bootstrap.STATE / "class"
@@ -66,6 +70,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="serve the class to the local network over HTTPS (default: this machine only)",
     )
+    address_option.add_address(parser, "the login slips and the certificate")
+    arguments.add_option(
+        parser,
+        "--certificate FILE",
+        "with --address, a PEM file with a certificate for that address and any intermediate certificates"
+        " (default: a self-signed certificate, which browsers warn about)",
+        arguments.folder,
+    )
+    arguments.add_option(
+        parser,
+        "--key FILE",
+        "a PEM file with the certificate's unencrypted private key (default: the certificate's file)",
+        arguments.folder,
+    )
     parser.add_argument(
         "--no-sandbox",
         action="store_true",
@@ -101,6 +119,8 @@ def run(args: argparse.Namespace) -> int:
     """Check the options, install what is missing, and hold the class, or write its results."""
     if args.export:
         return _export(args)
+    address = address_option.chosen_address(args)
+    certificate = _chosen_certificate(args, address)
     if sys.platform == "win32":
         raise SetupError(
             "JupyterHub doesn't run on Windows.",
@@ -118,11 +138,37 @@ def run(args: argparse.Namespace) -> int:
 
     with lock(HOME):
         start_command.inspect_course()
+        address_option.warn_if_unknown(address)
         sandbox = None if args.no_sandbox else _available_sandbox()
         if not os.environ.get("LABKIT_AMQP_URL"):
             # A broker of the class's own, on which the user guest has a secret password.
             os.environ |= {"LABKIT_BROKER": "node", "LABKIT_PRIVATE": "1", "LABKIT_HOME": str(HOME)}
-        return _hold(args, sandbox)
+        return _hold(args, sandbox, address, certificate)
+
+
+def _chosen_certificate(args: argparse.Namespace, address: str | None) -> OwnCertificate | None:
+    """Return the certificate in ``--certificate``, or None. Raises InvalidArgumentsError if it can't be used."""
+    if args.certificate is None:
+        if args.key:
+            raise InvalidArgumentsError(
+                "--key only works with --certificate.", do="Add --certificate FILE, or omit --key."
+            )
+        return None
+    if address is None:
+        raise InvalidArgumentsError(
+            "--certificate only works with --lan and --address.",
+            do="Use --lan --address HOST, with a host name that the certificate covers.",
+        )
+    with blaming_arguments():
+        certificate = load_certificate(args.certificate, args.key, address)
+    course = current_course()
+    # Hiding the key wouldn't be enough, because a course's files are also copied and published.
+    if course and certificate.key.resolve().is_relative_to(course.resolve()):
+        raise InvalidArgumentsError(
+            f"The private key {certificate.key} is in the course's folder, which learners can read.",
+            do="Move it out of the course.",
+        )
+    return certificate
 
 
 def _available_sandbox() -> Sandbox | None:
@@ -140,13 +186,14 @@ def _available_sandbox() -> Sandbox | None:
     return sandbox
 
 
-def _hold(args: argparse.Namespace, sandbox: Sandbox | None) -> int:
+def _hold(
+    args: argparse.Namespace, sandbox: Sandbox | None, address: str | None, certificate: OwnCertificate | None
+) -> int:
     """Start the broker, the hub and all servers, and run until Ctrl-C or SIGTERM."""
     from labkit import management
     from labkit.classroom import accounts
     from labkit.classroom.hub import SERVER_LOGS, Hub, free_ports
     from labkit.classroom.listener import VoteListener
-    from labkit.classroom.login_slips import write_slips
     from labkit.classroom.own_brokers import lessons_with_own_broker
     from labkit.classroom.results import Results
     from labkit.classroom.roster import CLASS, TEACHER, Roster
@@ -165,21 +212,21 @@ def _hold(args: argparse.Namespace, sandbox: Sandbox | None) -> int:
             with (
                 contextlib.closing(listener),
                 contextlib.closing(
-                    Hub(roster, broker, port=port, alone=alone, lan=args.lan, sandbox=sandbox)
+                    Hub(
+                        roster,
+                        broker,
+                        port=port,
+                        alone=alone,
+                        lan=args.lan,
+                        sandbox=sandbox,
+                        address=address,
+                        certificate=certificate,
+                    )
                 ) as hub,
                 _until_ctrl_c(),
             ):
-                say(f"\nThe class is running at {hub.url}")
-                if hub.fingerprint:
-                    say(
-                        "Anyone on this network can open that address. Browsers will warn about its certificate,"
-                    )
-                    say(f"whose SHA-256 fingerprint is:\n  {hub.fingerprint}")
-                say("\nThese codes are passwords, so don't project this terminal:")
-                for member in roster:
-                    say(f"  {member.name:<12} {member.code}")
-                slips = write_slips(roster, hub.url, hub.fingerprint)
-                say(f"To hand them out, print this page and cut it into slips:\n  {slips}")
+                _say_address(hub, certificate)
+                _hand_out_codes(roster, hub)
                 say(f"\n{SANDBOXED if sandbox else NOT_SANDBOXED}")
                 say("\nStarting a JupyterLab server for everyone. Learners can log in now.")
                 failed = []
@@ -208,6 +255,39 @@ def _hold(args: argparse.Namespace, sandbox: Sandbox | None) -> int:
                 with management.of(broker) as api:
                     accounts.delete_accounts(roster, broker, api)
     return 0
+
+
+def _say_address(hub: Hub, certificate: OwnCertificate | None) -> None:
+    """Print where the class is, and what learners need to know about its certificate."""
+    from labkit.brokers.certificates import fingerprint_of
+
+    say(f"\nThe class is running at {hub.url}")
+    if hub.fingerprint:
+        say("Anyone on this network can open that address. Browsers will warn about its certificate,")
+        say(f"whose SHA-256 fingerprint is:\n  {hub.fingerprint}")
+    elif certificate:
+        say("Anyone on this network can open that address. In case `labkit join` asks for it,")
+        say(f"your certificate's SHA-256 fingerprint is:\n  {fingerprint_of(certificate.pem)}")
+    if hub.broker_ports:
+        amqp, management = hub.broker_ports
+        say(f"Laptops that use `labkit join` also connect to ports {amqp} and {management}.")
+
+
+def _hand_out_codes(roster: Roster, hub: Hub) -> None:
+    """Print the codes and write the slips. If the previous slips have another address, say so first."""
+    from labkit.classroom.login_slips import address_on_slips, write_slips
+
+    say("\nThese codes are passwords, so don't project this terminal:")
+    for member in roster:
+        say(f"  {member.name:<12} {member.code}")
+    # Above thirty codes, this would scroll out of sight.
+    previous = address_on_slips(roster)
+    if previous and previous != hub.url:
+        say(f"\nThe address has CHANGED: the previous slips say {previous}, but it's now {hub.url}.")
+        say("  → The codes are still valid, so announce the new address or print the slips again.")
+        say("    To keep the same address every time, use --lan with --address and --port.\n")
+    slips = write_slips(roster, hub.url, hub.fingerprint)
+    say(f"To hand out the codes, print this page and cut it into slips:\n  {slips}")
 
 
 def _export(args: argparse.Namespace) -> int:

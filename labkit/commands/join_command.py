@@ -1,6 +1,7 @@
 """Join a class from your own laptop. JupyterLab runs locally and connects to the class's broker.
 
-Your login slip shows the class's address, your code and the certificate's fingerprint.
+Your login slip shows the class's address and your code. If this computer doesn't trust the class's certificate, you're
+asked to confirm its fingerprint.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--fingerprint",
         metavar="F",
-        help="expected fingerprint of the class's certificate (default: ask for confirmation)",
+        help="expected fingerprint of the class's certificate (default: ask, unless the certificate is trusted)",
     )
     start.add_arguments(parser)
 
@@ -39,15 +40,15 @@ def run(args: argparse.Namespace) -> int:
     found = join_class.fingerprint(args.address)
     wanted = args.fingerprint
     if wanted is None:
+        wanted = join_class.verified_fingerprint(args.address)
+    if wanted is None:
         say(f"The class's certificate has this fingerprint:\n  {found}")
-        if sys.stdin.isatty() and ask("Does it match the one on the teacher's screen? [y/N] ").startswith(
-            "y"
-        ):
+        if sys.stdin.isatty() and ask("Does it match the one from your teacher? [y/N] ").startswith("y"):
             wanted = found
     if _digits(wanted or "") != _digits(found):
         raise SetupError(
             "The fingerprint doesn't match, so your code wasn't sent.",
-            do=f"Compare this fingerprint with the one on the teacher's screen: {found}.",
+            do=f"Compare this fingerprint with the one on your slip, or ask your teacher: {found}.",
         )
     os.environ |= join_class.join(args.address, args.code, found, bootstrap.STATE)
     return start.run(args)

@@ -26,7 +26,7 @@ from labkit.classroom import tls_proxy
 from labkit.classroom.voting import phone_site
 from labkit.classroom.voting.room import Room
 from labkit.classroom.voting.server import voting_server
-from labkit.commands import arguments, presentation, start_command
+from labkit.commands import address_option, arguments, presentation, start_command
 
 VOTER = {"X-Voter": "a" * 32}
 
@@ -174,12 +174,31 @@ def test_only_the_phones_port_leaves_loopback_and_only_with_lan(monkeypatch, fla
 
 
 @pytest.mark.parametrize(
+    ("typed", "shown"), [("Lab.Example.EDU", "lab.example.edu"), ("192.0.2.7", "192.0.2.7")]
+)
+def test_phones_get_the_chosen_address_although_it_is_not_this_machines(monkeypatch, typed, shown):
+    def serve(*_, voting):
+        assert urlsplit(voting.phone_url).hostname == shown
+        assert urlsplit(voting.slides_url).hostname == "127.0.0.1"
+        return request("GET", voting.phone_url.replace(shown, "127.0.0.1")).status
+
+    monkeypatch.setattr(tls_proxy, "ALL_INTERFACES", "127.0.0.1")
+    for module in (tls_proxy, address_option):
+        monkeypatch.setattr(module, "address_families", lambda host: set())
+    monkeypatch.setattr(arguments, "ensure_environment", lambda args: None)
+    monkeypatch.setattr(presentation, "options", lambda page: [])
+    monkeypatch.setattr(start_command, "serve", serve)
+    assert labkit_here("--present", "--vote", "--lan", "--address", typed) == 200
+
+
+@pytest.mark.parametrize(
     ("flags", "missing"),
     [
         ("--vote", "--present"),
         ("--vote --lan", "--present"),
         ("--present 01 --lan", "--vote"),
         ("--lan", "--vote"),
+        ("--present --vote --address lab.example.edu", "--lan"),
     ],
 )
 def test_a_flag_without_effect_is_refused_before_anything_is_installed(monkeypatch, capsys, flags, missing):
