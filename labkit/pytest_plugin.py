@@ -32,8 +32,9 @@ def labkit_broker() -> Iterator[Broker]:
     downloaded and started if necessary. A broker that the fixture started is stopped at the end of the session.
     """
     from labkit.commands import arguments
+    from labkit.setup.consent import in_ci
 
-    with arguments.broker_meanwhile(yes=True) as broker:
+    with arguments.broker_meanwhile(yes=in_ci()) as broker:
         yield broker
 
 

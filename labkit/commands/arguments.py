@@ -14,9 +14,9 @@ from labkit.base.log import ignoring
 from labkit.base.paths import state_directory, state_path
 from labkit.base.progress import say, say_if_possible, waiting
 from labkit.base.words import listed
-from labkit.errors import BrokerDownError, BrokerNotInstalledError, BrokerTooOldError, UsageError
-from labkit.setup import bootstrap, provide_rabbitmq
-from labkit.setup.docker_cli import engine_answers
+from labkit.errors import BrokerDownError, BrokerNotInstalledError, BrokerTooOldError, SetupError, UsageError
+from labkit.setup import bootstrap, conda_forge, consent, provide_rabbitmq
+from labkit.setup.docker_cli import engine_answers, has_image
 from labkit.tasks.typed_durations import parse_duration
 
 if TYPE_CHECKING:
@@ -94,12 +94,38 @@ def find_broker(yes: bool = False, install: bool = True, url: str | None = None)
     if install:
         install_rabbitmq(yes)
     try:
-        return brokers.find(fetch=install)
+        broker = brokers.find(fetch=False)
+        return _with_image(broker, yes) if install else broker
     except (BrokerNotInstalledError, BrokerTooOldError):
         if not install or not provide_rabbitmq.is_needed(node_directory()):
             raise
         provide_rabbitmq.provide(node_directory(), yes=yes)  # Docker answers, but can't get the image
         return brokers.find()
+
+
+def _with_image(broker: Broker, yes: bool) -> Broker:
+    """Return the broker, after asking whether Docker may download its image. If not, return a private node instead.
+
+    Raises SetupError if a private node can't take the container's place.
+    """
+    from labkit import brokers
+    from labkit.brokers.compose_broker import ComposeBroker
+
+    if not isinstance(broker, ComposeBroker) or broker.in_use() or has_image(broker.image):
+        return broker
+    question = f"Download the Docker image {broker.image}? Docker keeps it outside the lab's folder."
+    if yes or consent.user_agrees(question):
+        return brokers.find()
+    # An existing container's volume has the user's messages.
+    if os.environ.get("LABKIT_BROKER") or broker.exists() or not conda_forge.has_rabbitmq():
+        raise SetupError(
+            f"The lab's broker needs the Docker image {broker.image}, which isn't on this machine.",
+            do=f"Run this command, then try again: docker pull {broker.image}",
+        )
+    say("The lab will run RabbitMQ without Docker.")
+    os.environ["LABKIT_BROKER"] = "node"
+    install_rabbitmq(yes)
+    return brokers.find()
 
 
 @contextlib.contextmanager
@@ -111,6 +137,8 @@ def broker_meanwhile(yes: bool = False, install: bool = True, *, quiet: bool = F
     from labkit.commands import broker_use
 
     broker = find_broker(yes=yes, install=install)
+    if not install:  # starting a container would download its image
+        broker = _with_image(broker, yes)
     with contextlib.ExitStack() as undo:
         if broker_use.register(broker):
             undo.callback(broker_use.release, broker, say_if_unusual if quiet else say_if_possible)

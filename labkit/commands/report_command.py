@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
 from labkit.base import run_command
+from labkit.base.paths import hub_user
 from labkit.base.progress import say
 from labkit.base.words import plural
 from labkit.commands import arguments, start_command
@@ -30,6 +31,9 @@ if TYPE_CHECKING:
     from labkit.lesson.handout.saved_work import SavedWork
 
 SECONDS_EACH = 45  # that a lesson takes on two cores
+PRINT_IT_YOURSELF = (
+    "The HTML pages have been saved, so you can open them in any browser and print them to PDF."
+)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -44,7 +48,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--name",
         help="the name to show at the top of each page (default: your login name, if the notebook is your own copy)",
     )
-    parser.add_argument("--pdf", action="store_true", help="also save each page as a PDF (requires Chromium)")
+    parser.add_argument(
+        "--pdf", action="store_true", help="also save each page as a PDF (needs Chrome, Chromium or Edge)"
+    )
     parser.add_argument(
         "--to", type=Path, metavar="DIR", help="output folder (default: report, next to your copies)"
     )
@@ -62,8 +68,6 @@ def run(args: argparse.Namespace) -> int:
     start_command.inspect_course()
     args.to = args.to or copies_folder() / "report"
     arguments.create_folder(args.to)
-    if args.pdf and system_packages.browser() is None:
-        system_packages.install_browser(yes=args.yes)
     saved, notebooks = {path: _saved(path) for path in paths}, []
     # A notebook can be saved again while another one runs.
     saved_at = {path: path.stat().st_mtime for path in paths}
@@ -82,10 +86,12 @@ def run(args: argparse.Namespace) -> int:
             markup = handout.page(notebook, names, _author(args.name, path), work=work)
             page.write_text(markup, encoding="utf-8")
             _say_summary(notebook, work)
-            if args.pdf:
-                _print(page)
     (args.to / "index.html").write_text(handout.index(notebooks), encoding="utf-8")
     say(f"\n{args.to / 'index.html'}")
+    if args.pdf:
+        browser = _browser(yes=args.yes)
+        for notebook in notebooks:
+            _print(args.to / f"{notebook.name}.html", browser)
     return 0 if all(one.good for one in notebooks) else 1
 
 
@@ -131,16 +137,28 @@ def _files(lesson: str) -> list[Path]:
     return [lesson_folder() / name for name in names]
 
 
-def _print(page: Path) -> None:
-    """Print the page as PDF with Chromium; the file is beside it."""
-    browser, target = system_packages.browser(), page.with_suffix(".pdf")
-    assert browser  # `run` has installed it
+def _browser(*, yes: bool) -> str:
+    """Return a browser that can print PDFs, and offer to install one if necessary. Raises SetupError."""
+    # On a hub, a learner can't install anything.
+    if system_packages.browser() is None and not hub_user():
+        try:
+            system_packages.install_browser(yes=yes, needed_for="PDFs")
+        except SetupError as error:
+            raise SetupError(error.what, do=f"{error.do}\n    {PRINT_IT_YOURSELF}") from error
+    if browser := system_packages.browser():
+        return browser
+    raise SetupError("PDFs need Chrome, Chromium or Edge, and none of them was found.", do=PRINT_IT_YOURSELF)
+
+
+def _print(page: Path, browser: str) -> None:
+    """Print the page to a PDF file beside it."""
+    target = page.resolve().with_suffix(".pdf")
     options = ["--headless", "--no-pdf-header-footer", f"--print-to-pdf={target}"]
     if sys.platform != "win32" and os.geteuid() == 0:
         options.append("--no-sandbox")  # Chromium refuses to run as root otherwise; the page is our own
-    code, output = run_command.run([browser, *options, page.as_uri()], f"Printing {target.name}")
+    code, output = run_command.run([browser, *options, page.resolve().as_uri()], f"Printing {target.name}")
     if code or not target.exists():
         raise SetupError(
-            f"Chromium couldn't create {target.name}: {output.strip()[-200:]}",
-            do="Open the HTML page in a browser and print it from there.",
+            f"The browser couldn't create {target.name}: {output.strip()[-200:]}",
+            do=PRINT_IT_YOURSELF,
         )

@@ -17,7 +17,8 @@ It runs the core lessons with their self-checks instead.
 All other arguments are passed to pytest. Tests that you select with a path, -k
 or -m run one at a time; add `-n 4` to run them in four processes, each with its
 own broker. RabbitMQ and Chromium are only installed and started if those tests
-need them. On a remote broker, all tests run in a single process.
+need them. On a remote broker, all tests run in a single process. If the
+variable CI is set, --yes is implied.
 
 With --brokers, the notebooks and the tests that need a broker run once on each
 broker that you list, and a table shows the results. Each broker has its own
@@ -50,7 +51,7 @@ from collections.abc import Sequence
 
 from labkit.commands import arguments
 from labkit.errors import SetupError, UsageError
-from labkit.setup import bootstrap, system_packages
+from labkit.setup import bootstrap, consent, system_packages
 
 TESTS = bootstrap.ROOT / "tests"
 BROKER = re.compile(r"(node|\d+(\.\d+)*)(\+(quorum|strict|user))*")
@@ -88,6 +89,7 @@ def run(args: argparse.Namespace) -> int:
 
     With ``--brokers`` it is 0 if every one of them was available and no test failed on it, else 1.
     """
+    args.yes = args.yes or consent.in_ci()
     if not TESTS.is_dir():
         return _check_installation(args)
     if args.unit and (args.all or args.night or args.brokers or args.wine):

@@ -31,7 +31,7 @@ from labkit.base.paths import INSTALLED, ROOT, backup_path, require_trusted_owne
 from labkit.base.progress import say as say
 from labkit.base.typed_commands import join_command
 from labkit.errors import SetupError
-from labkit.setup import python_packages, venv_files
+from labkit.setup import consent, python_packages, venv_files
 
 STATE = state_path()
 VENV = ROOT / ".venv"
@@ -93,12 +93,12 @@ def ensure_environment(
     if os.environ.get(SERVES) == sys.executable:
         return
     if INSTALLED:
-        _install_more(also)
+        _install_more(also, argv)
         return
     files = [REQUIREMENTS, *also]
     inside = inside_venv()
     if not inside and _installed_by_user(also):
-        _install_more(also)
+        _install_more(also, argv)
         return
     if not inside and not missing(files):
         make_importable()  # in an environment that the user has made
@@ -168,16 +168,27 @@ def _activate_venv() -> None:
     importlib.invalidate_caches()
 
 
-def _install_more(files: Sequence[str]) -> None:
-    """Install what a subcommand needs beyond the package's own requirements, if this is a virtual environment."""
+def _install_more(files: Sequence[str], argv: Sequence[str]) -> None:
+    """Install what a subcommand needs beyond the package's own requirements in the user's virtual environment."""
     if not missing(files):
         return
-    if sys.prefix == sys.base_prefix:
+    if sys.prefix == sys.base_prefix or not _may_change_environment(argv):
         wanted = [f"--requirement={ROOT / file}" for file in files]
         command = join_command([sys.executable, "-m", "pip", "install", *wanted])
         raise SetupError("This command needs additional packages.", do=f"Install them with: {command}")
     python_packages.install(Path(sys.executable), files, "Installing additional packages")
     importlib.invalidate_caches()
+
+
+def _may_change_environment(argv: Sequence[str]) -> bool:
+    """Return True if this environment is in the lab's folder, or the user allows installing packages there."""
+    if Path(sys.prefix).resolve().is_relative_to(ROOT.resolve()):
+        return True
+    if "--yes" in argv or (list(argv[:1]) == ["test"] and consent.in_ci()):
+        return True
+    return consent.user_agrees(
+        f"This command needs additional Python packages. Install them in {sys.prefix}?"
+    )
 
 
 # ---- the clone's .venv ------------------------------------------------------------------------------

@@ -74,6 +74,14 @@ def engine_answers() -> bool:
     return False
 
 
+def has_image(image: str) -> bool:
+    """Return True if Docker already has this image."""
+    with ignoring(EngineError):
+        docker("image", "inspect", "--format", "{{.Id}}", image)
+        return True
+    return False
+
+
 def _explain(command: str, message: str, cause: Exception, timeout: float) -> EngineError:
     """Return the error for what Docker printed."""
     lowered = message.lower()

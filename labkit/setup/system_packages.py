@@ -11,11 +11,12 @@ import shlex
 import shutil
 import subprocess
 import sys
-import threading
 from collections.abc import Sequence
+from pathlib import Path
 
 from labkit.base.run_command import run
 from labkit.errors import LabError, SetupError
+from labkit.setup.consent import can_ask, user_agrees
 from labkit.setup.debian import describe_step
 from labkit.setup.download_advice import download_advice
 
@@ -26,8 +27,22 @@ MANAGERS = {  # the command with which each package manager installs without que
     "brew": ["brew", "install"],
 }
 # The driver of playwright, which comes with it, needs libatomic; a bare Debian has none.
-BROWSER = {"apt-get": "chromium libatomic1", "dnf": "chromium libatomic", "brew": "chromium"}
-BROWSER_PROGRAMS = ("chromium", "chromium-browser", "google-chrome", "chrome", "msedge")
+# Homebrew has disabled its Chromium cask.
+BROWSER = {"apt-get": "chromium libatomic1", "dnf": "chromium libatomic"}
+BROWSER_PROGRAMS = (
+    *("chromium", "chromium-browser", "google-chrome", "google-chrome-stable", "chrome"),
+    *("msedge", "microsoft-edge", "microsoft-edge-stable"),
+)
+# Where installers put a browser without adding it to the PATH.
+LINUX_BROWSERS = ("/opt/google/chrome/chrome", "/opt/microsoft/msedge/msedge", "/snap/bin/chromium")
+MAC_FOLDERS = ("/Applications", "~/Applications")
+MAC_BROWSERS = ("Google Chrome", "Chromium", "Microsoft Edge")
+WINDOWS_FOLDERS = ("PROGRAMFILES", "PROGRAMFILES(X86)", "LOCALAPPDATA")  # environment variables
+WINDOWS_BROWSERS = (
+    "Google/Chrome/Application/chrome.exe",
+    "Chromium/Application/chrome.exe",
+    "Microsoft/Edge/Application/msedge.exe",
+)
 
 
 def install(packages: dict[str, str], error: LabError, *, otherwise: str, yes: bool = False) -> None:
@@ -63,29 +78,38 @@ def _allowed(command: Sequence[str], yes: bool) -> bool:
     needs_sudo = command[0] == "sudo"
     if needs_sudo and not shutil.which("sudo"):
         return False
-    if not yes:
-        if not _can_ask():
-            return False
-        answer = input(f"Run `{shlex.join(command)}`? It installs software outside the lab's folder. [y/N] ")
-        if answer.strip().lower() not in ("y", "yes"):
-            return False
+    question = f"Run `{shlex.join(command)}`? It installs software outside the lab's folder."
+    if not yes and not user_agrees(question):
+        return False
     if not needs_sudo or subprocess.run(["sudo", "-n", "true"], capture_output=True).returncode == 0:
         return True
-    return _can_ask() and subprocess.run(["sudo", "-v"]).returncode == 0
-
-
-def _can_ask() -> bool:
-    """Return True in a terminal, except for work that runs beside other work."""
-    return sys.stdin.isatty() and threading.current_thread() is threading.main_thread()
+    return can_ask() and subprocess.run(["sudo", "-v"]).returncode == 0
 
 
 def browser() -> str | None:
     """Return the path of an installed Chromium, Chrome or Edge; None if there is none."""
-    return next(filter(None, map(shutil.which, BROWSER_PROGRAMS)), None)
+    for program in BROWSER_PROGRAMS:
+        if path := shutil.which(program):
+            return path
+    for place in _usual_browser_places():
+        if os.access(place, os.X_OK):
+            return str(place)
+    return None
 
 
-def install_browser(yes: bool = False) -> None:
-    """Install Chromium for the browser tests. Without a terminal, as in CI, this doesn't ask. Raises SetupError."""
-    yes = yes or not sys.stdin.isatty()
-    error = SetupError("The browser tests need Chromium, which isn't installed.")
-    install(BROWSER, error, otherwise="Install Chromium or Chrome, then try again.", yes=yes)
+def _usual_browser_places() -> list[Path]:
+    if sys.platform == "darwin":
+        folders = [os.path.expanduser(folder) for folder in MAC_FOLDERS]  # noqa: PTH111 - never raises
+        programs = [f"{name}.app/Contents/MacOS/{name}" for name in MAC_BROWSERS]
+    elif sys.platform == "win32":
+        folders = [os.environ[name] for name in WINDOWS_FOLDERS if os.environ.get(name)]
+        programs = list(WINDOWS_BROWSERS)
+    else:
+        return list(map(Path, LINUX_BROWSERS))
+    return [Path(folder, program) for program in programs for folder in folders]
+
+
+def install_browser(yes: bool = False, *, needed_for: str = "The browser tests") -> None:
+    """Install Chromium, if ``yes`` is set or the user agrees. Raises SetupError, which names ``needed_for``."""
+    error = SetupError(f"{needed_for} need Chrome, Chromium or Edge, and none of them was found.")
+    install(BROWSER, error, otherwise="Install one of those browsers, then try again.", yes=yes)

@@ -1,6 +1,7 @@
 """``labkit report`` writes a page with the outputs of a lesson, which plays its runs and loads nothing."""
 
 import asyncio
+import io
 import os
 import re
 import shutil
@@ -15,6 +16,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from jupyter_core.utils import ensure_event_loop
 from support import kernels
+from support.checkouts import called, fake
 from support.command_line import labkit_here
 from support.terminal import Program, labkit
 from support.waiting import until
@@ -95,6 +97,39 @@ def test_saved_outputs_are_used_without_a_run(notebook, tmp_path, monkeypatch):
     monkeypatch.setenv("LABKIT_BROKER", "nothing of the kind")
     assert labkit_here("report", str(path), "--to", str(tmp_path)) == 0
     assert "what I found" in (tmp_path / "mine.html").read_text()
+
+
+@pytest.fixture
+def saved_copy(notebook):
+    path = notebook("print('what I found')")
+    saved = nbformat.read(path, as_version=4)
+    saved.cells[1].outputs = [nbformat.v4.new_output("stream", text="what I found")]
+    nbformat.write(saved, path)
+    return path
+
+
+@pytest.mark.parametrize(("hub_user", "flags"), [("", []), ("learner-01", ["--yes"])])
+def test_without_a_browser_the_pages_are_saved_and_nothing_is_installed(
+    saved_copy, tmp_path, monkeypatch, capsys, hub_user, flags
+):
+    monkeypatch.setenv("PATH", fake(tmp_path, "apt-get", "sudo"))
+    monkeypatch.setenv("CI", "true")
+    monkeypatch.setattr("sys.stdin", io.StringIO())
+    monkeypatch.setattr("labkit.commands.report_command.hub_user", lambda: hub_user)
+    monkeypatch.setattr("labkit.setup.system_packages.browser", lambda: None)
+    assert labkit_here("report", str(saved_copy), "--to", str(tmp_path), "--pdf", *flags) == 1
+    assert (tmp_path / "mine.html").exists() and (tmp_path / "index.html").exists()
+    assert called(tmp_path) == []
+    error = capsys.readouterr().err
+    assert "PDF" in error.splitlines()[0]
+    assert ("apt-get" in error) == (not hub_user)
+
+
+@pytest.mark.usefixtures("browser")
+def test_a_pdf_is_saved_in_a_folder_with_a_relative_path(saved_copy, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert labkit_here("report", str(saved_copy), "--to", "pages", "--pdf") == 0
+    assert (tmp_path / "pages" / "mine.pdf").read_bytes().startswith(b"%PDF")
 
 
 EXERCISES = """from labkit import lesson

@@ -30,6 +30,8 @@ def how_to_install(program):
     command = next((line for manager, line in INSTALL_COMMANDS.items() if shutil.which(manager)), None)
     if program == "pwsh":  # which the distributions don't have
         return "pwsh isn't installed. Run: conda install -c conda-forge powershell"
+    if program == "chromium" and command == INSTALL_COMMANDS["brew"]:  # Homebrew has disabled that cask
+        return "chromium isn't installed. Install Chrome or Edge instead."
     if command is None:
         return f"{program} isn't installed. Install it with your package manager, and put it on the PATH."
     return f"{program} isn't installed. Run: {command} {program}"
