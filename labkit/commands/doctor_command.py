@@ -12,10 +12,11 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from pathlib import Path
 
 from labkit import __version__
 from labkit.base.log import logger
-from labkit.base.paths import INSTALLED
+from labkit.base.paths import INSTALLED, hub_user
 from labkit.base.ports import port_free, wanted_port
 from labkit.base.progress import say
 from labkit.base.words import plural
@@ -29,6 +30,9 @@ KERNEL_ATTEMPTS = 3  # another program may take one of its ports between the cho
 CLUSTER_NEEDS = 1_500_000_000  # bytes of memory for three nodes, with a reserve
 KERNEL_TIMEOUT = 60  # seconds until a kernel must answer
 INSTALL_ADVICE = "Run `python3 -m labkit` to install what's missing."
+# A learner's server uses the class's broker, and its ports are assigned by the hub.
+NOT_IN_A_CLASS = ("Docker", "ports")
+CLASS_ADVICE = "Show this output to your teacher."
 
 
 @dataclass(frozen=True)
@@ -52,6 +56,8 @@ def run(args: argparse.Namespace) -> int:
         bootstrap.exec_in_venv(args.argv)
     failures = 0
     for name, check in CHECKS.items():
+        if _in_class() and name in NOT_IN_A_CLASS:
+            continue
         try:
             findings = list(check())
         except ImportError:
@@ -67,12 +73,17 @@ def run(args: argparse.Namespace) -> int:
             mark = "FAIL" if finding.failed else "note" if finding.do else " ok "
             say(f"[{mark}] {name + ':':<16} {finding.found}")
             if finding.do:
-                say(f"{'':<7}→ {finding.do}")
+                say(f"{'':<7}→ {CLASS_ADVICE if _in_class() else finding.do}")
     if failures:
         say(f"\nFound {plural(failures, 'problem')} to fix.")
         return 1
     say("\nThe lab has everything it needs.")
     return 0
+
+
+def _in_class() -> bool:
+    """Return True on a hub that provides the broker, where a learner can't install, start or delete anything."""
+    return bool(hub_user() and os.environ.get("LABKIT_AMQP_URL"))
 
 
 def _labkit() -> Iterator[Diagnosis]:
@@ -213,7 +224,8 @@ def _kernel() -> Iterator[Diagnosis]:
 
 
 def _disk() -> Iterator[Diagnosis]:
-    free = shutil.disk_usage(bootstrap.ROOT).free
+    # In a sandbox, the lab's folder isn't on a disk.
+    free = shutil.disk_usage(Path.home() if _in_class() else bootstrap.ROOT).free
     found = f"{free / 1e9:.1f} GB free"
     if free < bootstrap.ROOM_NEEDED:
         yield Diagnosis(

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
+import shlex
+import sys
 from pathlib import Path
 
 from labkit.base.log import ignoring
@@ -21,7 +24,7 @@ KERNEL_CONFIG = {"IPKernelApp": {"extra_extensions": ["labkit.commands.lesson_ke
 def write(venv: Path, checkout: Path) -> None:
     """Make ``venv`` import labkit from ``checkout``, supply AMQP_URL, and prepare its kernels for the lessons.
 
-    Only missing and outdated files are written. Raises OSError if that fails.
+    It also gets the ``labkit`` command. Only missing and outdated files are written. Raises OSError if that fails.
     """
     # Type checkers need the checkout on the path. It's escaped because Python before 3.13 reads .pth files in the
     # system's encoding.
@@ -34,6 +37,17 @@ def write(venv: Path, checkout: Path) -> None:
         if not (site / "sitecustomize.py").exists():
             write_if_changed(site / "sitecustomize.py", HOOK_CALL.encode("ascii"))
     write_if_changed(venv / KERNEL_CONFIG_PATH, json.dumps(KERNEL_CONFIG).encode("ascii"))
+    if sys.platform != "win32":
+        _write_command(venv / "bin")
+
+
+def _write_command(programs: Path) -> None:
+    """Add the ``labkit`` command that pip would have installed, so that it works in the lab's terminals."""
+    command = programs / "labkit"
+    if not os.access(command, os.X_OK):
+        python = shlex.quote(str(programs / "python"))
+        write_if_changed(command, os.fsencode(f'#!/bin/sh\nexec {python} -m labkit "$@"\n'))
+        command.chmod(0o755)
 
 
 def site_folders(venv: Path) -> list[Path]:

@@ -1,6 +1,7 @@
 """``labkit doctor``: a line for each check, what to do where one fails, and the exit status."""
 
 import re
+from types import SimpleNamespace
 
 import pytest
 from support import stub_rabbitmq
@@ -167,3 +168,13 @@ def test_rabbitmq_3_9_is_used_with_a_note_about_dead_letters(tmp_path, doctor, m
     )
     assert status == 0
     assert "[note] RabbitMQ:        3.9.13" in said and "→ Install RabbitMQ 3.10 or later" in said
+
+
+def test_in_a_class_a_learner_is_sent_to_the_teacher_instead_of_the_machine(doctor, monkeypatch):
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=0))
+    in_class = {"JUPYTERHUB_USER": "learner-01", "LABKIT_AMQP_URL": "amqp://127.0.0.1:9"}
+    status, said = doctor("disk", **in_class)
+    assert status == 1
+    assert "teacher" in said
+    assert findings(doctor("Docker", **in_class)[1]) == {}
+    assert "teacher" not in doctor("disk", JUPYTERHUB_USER=None)[1]

@@ -173,3 +173,9 @@ def test_a_kernel_that_vs_code_starts_is_ready_for_a_lesson_before_its_first_cel
     finally:
         client.stop_channels()
         manager.shutdown_kernel(now=True)
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="the command is a shell script")
+def test_the_labkit_command_works_in_any_folder(python, tmp_path):
+    command = [python.with_name("labkit"), "--version"]
+    assert subprocess.check_output(command, cwd=tmp_path, text=True, timeout=PATIENCE).startswith("labkit ")
