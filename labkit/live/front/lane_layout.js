@@ -11,6 +11,7 @@ const MIN_TILE = 4;          // px for a finished task and the gap after it, in 
 const COUNT_WIDTH = 32;      // px for "✓99"
 const LETTER_WIDTH = 6.6;    // px
 const MAX_POOL_SLOT = 36;    // px of width
+const TRAY_CONTRAST = 3;     // widest to narrowest task; in a race, the amount of work matters more than the labels
 const MIN_LABELED_HEIGHT = 11;
 const MIN_BUFFER_WIDTH = 40; // px that a note has to leave for waiting tasks
 const POOL_NEIGHBORS = 130;  // px for the name and the waiting tasks next to a pool
@@ -193,7 +194,7 @@ export class LaneLayout extends Layout {
     const trays = this.plan.trays.map((tray) => this.toTokens(tray));
     const fits = (scale) => trays.every((tokens) => fitsInRow(tokens, room, scale));
     if (this.scale) {
-      this.scales.tray = this.scales.tray.forPile(fits);
+      this.scales.tray = this.scales.tray.forPile(fits, TRAY_CONTRAST);
       return fits(this.scales.tray) ? this.scales.tray : null;
     }
     const pitch = Math.min(this.maxTaskWidth, room.w / this.plan.trayScale.most);

@@ -3,12 +3,14 @@
 import { clamp } from "./dom.js";
 import { curve, middle } from "./floor_plan.js";
 import { hasPools } from "./slot_grid.js";
+import { costsDiffer } from "./task_widths.js";
 
 const LANE_LABEL_HEIGHT = 15;
 const WIDE_LANE = 600;        // px
 const SIDE_LABEL_WIDTH = 124; // px for a queue's name where there is no room above the queue
 const LANE_BIN_HEIGHT = 20;
 const RESTING_CARD_WIDTH = 106;  // px for a worker's name and its slot
+const WIDE_RESTING_CARD_WIDTH = 152;
 const MIN_LANE_ROW = 15;
 const MAX_LANE_ROW = 40;
 const MAX_POOL_ROW = 60;
@@ -29,6 +31,11 @@ function laneTubes(count, area, wide) {
   });
 }
 
+function restingCardWidth(lane, wide) {
+  if (!wide) return RESTING_CARD_WIDTH;
+  return costsDiffer(lane) && !hasPools(lane) ? WIDE_RESTING_CARD_WIDTH : Infinity;
+}
+
 // A card and a tray for each worker; with too many for one column, only small cards.
 function laneDesks(lane, area, wide, atRest) {
   const count = lane.workers.length;
@@ -46,12 +53,12 @@ function laneDesks(lane, area, wide, atRest) {
       const w = area.w / columns;
       return { card: { x: area.x + Math.floor(index / perColumn) * w, y, w: w - 3, h }, tray: null };
     }
-    const w = atRest && !wide ? RESTING_CARD_WIDTH : Math.round(area.w * cardShare);
+    const w = Math.round(Math.min(area.w * cardShare, atRest ? restingCardWidth(lane, wide) : Infinity));
     return { card: { x: area.x, y, w, h }, tray: { x: area.x + w + 4, y, w: area.w - w - 4, h } };
   });
 }
 
-// Once the race is `atRest`, a small lane gives the room of its empty buffers to the finished tasks.
+// Once the race is `atRest`, a lane gives the room of its empty buffers to the finished tasks if they need it.
 export function lanePlan(lane, width, height, atRest) {
   const wide = width >= WIDE_LANE;
   const size = wide ? 28 : 18;

@@ -80,9 +80,10 @@ export class TaskScale {
     return this.#largest(fits, floor) ?? this.within(Math.max(floor, OVERFLOW_CONTRAST * this.narrowest));
   }
 
-  // Return the largest scale on which a pile `fits`. As a last resort, its short tasks go without their labels.
-  forPile(fits) {
-    const labeled = !this.hasSlivers && this.#largest(fits, MIN_CONTRAST * this.narrowest);
+  // Return the largest scale on which a pile `fits`. Rather than have less than this `contrast` between the widest
+  // task and the narrowest, its short tasks go without their labels.
+  forPile(fits, contrast = MIN_CONTRAST) {
+    const labeled = !this.hasSlivers && this.#largest(fits, contrast * this.narrowest);
     if (labeled) return labeled;
     const slivers = this.withSlivers();
     return slivers.#largest(fits, 3 * SLIVER_WIDTH) ?? slivers.within(3 * SLIVER_WIDTH);
