@@ -21,6 +21,7 @@ PATH = "labkit/class"
 # Environment variables that only the teacher's server has.
 ADDRESS = "LABKIT_CLASS_ADDRESS"
 FINGERPRINT = "LABKIT_CLASS_FINGERPRINT"
+ONE_LINE = 140  # vw; divided by the number of characters, this is a font size at which they fit on a line
 
 
 def _jupyter_server_extension_points() -> list[dict[str, str]]:
@@ -43,6 +44,11 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
     application.add_handlers(".*", [(start, Page), (f"{start}/state", State, {"dashboard": dashboard})])
 
 
+def address_style(address: str) -> str:
+    """Return CSS that shrinks a long address, because a line break inside its port would mislead the room."""
+    return f".address {{ font-size: clamp(1em, {ONE_LINE / len(address):.2f}vw, 2em) }}"
+
+
 class Page(JupyterHandler):
     """Sends the page, which then asks for the state every second."""
 
@@ -51,7 +57,7 @@ class Page(JupyterHandler):
         from labkit.classroom.dashboard_markup import ANSWERS_STYLE
 
         page = Path(__file__).with_suffix(".html").read_text(encoding="utf-8")
-        page = page.replace("/* answers.css */", ANSWERS_STYLE)
+        page = page.replace("/* answers.css */", ANSWERS_STYLE + address_style(os.environ[ADDRESS]))
         self.set_header("Cache-Control", "no-store")  # the page contains the token
         self.finish(page.replace("XSRF_TOKEN", self.xsrf_token.decode()))
 

@@ -53,6 +53,18 @@ def test_the_teacher_keeps_the_focus_and_hears_the_votes(page, monkeypatch):
     assert violations(page) == []
 
 
+def test_a_long_address_stays_on_one_line_of_the_projector(page, monkeypatch):
+    address = "https://rabbitmq-lab.cs.example.edu:8000"
+    monkeypatch.setattr(dashboard, "VoteListener", lambda *_: None)
+    page.set_viewport_size({"width": 1280, "height": 720})
+    open_teacher_page(page, dashboard.Dashboard("", dashboard.Invitation(address, "")))
+    page.add_style_tag(content=teacher_page.address_style(address))
+    lines = (
+        "(p) => { const text = new Range(); text.selectNodeContents(p); return text.getClientRects().length }"
+    )
+    assert page.get_by_text(address).evaluate(lines) == 1
+
+
 def test_the_login_slips_fit_a_narrow_screen(page, tmp_path):
     roster = Roster(tmp_path)
     roster.grow(2)
