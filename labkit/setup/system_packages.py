@@ -98,14 +98,14 @@ def browser() -> str | None:
 
 
 def _usual_browser_places() -> list[Path]:
+    folders = ["/"]
+    programs = list(LINUX_BROWSERS)
     if sys.platform == "darwin":
         folders = [os.path.expanduser(folder) for folder in MAC_FOLDERS]  # noqa: PTH111 - never raises
         programs = [f"{name}.app/Contents/MacOS/{name}" for name in MAC_BROWSERS]
     elif sys.platform == "win32":
         folders = [os.environ[name] for name in WINDOWS_FOLDERS if os.environ.get(name)]
         programs = list(WINDOWS_BROWSERS)
-    else:
-        return list(map(Path, LINUX_BROWSERS))
     return [Path(folder, program) for program in programs for folder in folders]
 
 

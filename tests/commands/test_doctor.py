@@ -176,5 +176,9 @@ def test_in_a_class_a_learner_is_sent_to_the_teacher_instead_of_the_machine(doct
     status, said = doctor("disk", **in_class)
     assert status == 1
     assert "teacher" in said
-    assert findings(doctor("Docker", **in_class)[1]) == {}
     assert "teacher" not in doctor("disk", JUPYTERHUB_USER=None)[1]
+
+
+def test_in_a_class_docker_is_not_checked(doctor):
+    _, said = doctor("Docker", JUPYTERHUB_USER="learner-01", LABKIT_AMQP_URL="amqp://127.0.0.1:9")
+    assert findings(said) == {}
