@@ -14,7 +14,7 @@ ENV SHELL=/bin/bash
 COPY --chown=$NB_UID . /home/$NB_USER/lab
 USER $NB_USER
 WORKDIR /home/$NB_USER/lab
-# This must match the hub's version. docs/own-system/beyond-one-machine.md pins a Helm chart that runs this one.
+# This must match the hub's version. docs/teaching/classroom.md pins a Helm chart that runs this one.
 ARG JUPYTERHUB_VERSION=5.5.0
 # Starting the broker once downloads the packages and RabbitMQ. A hub runs the jupyterhub package's program instead of CMD.
 RUN python3 -m labkit broker start \

@@ -83,7 +83,7 @@ def connect(broker, environment, vhost):
 
 
 def test_the_image_has_the_jupyterhub_of_the_chart_that_the_manual_pins():
-    manual = read("docs/own-system/beyond-one-machine.md")
+    manual = read("docs/teaching/classroom.md")
     (chart,) = re.findall(r"jupyterhub/jupyterhub --version (\S+)", manual)
     dockerfile = read("Dockerfile")
     assert f"ARG JUPYTERHUB_VERSION={JUPYTERHUB_OF_CHART[chart]}\n" in dockerfile

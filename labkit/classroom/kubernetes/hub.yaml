@@ -1,5 +1,5 @@
 # Values for the Helm chart of Zero to JupyterHub (https://z2jh.jupyter.org). They haven't been run on a real cluster.
-# docs/own-system/beyond-one-machine.md has the chart's version, and says what was tested.
+# docs/teaching/classroom.md has the chart's version, and says what was tested.
 singleuser:
   image:
     name: registry.example/work-queue-lab # your build of the lab's Dockerfile
