@@ -13,8 +13,9 @@ from labkit.live import front_end
 from labkit.live.html_player import player_html, scenes_of
 from labkit.results.run import Run
 
+# A slide is 1240 pixels wide, less whatever padding its cell has.
 STYLES = {
-    "slide": "body { width: 1240px } .lk-live { max-width: none !important } .lk-picture { font-size: 26px }",
+    "slide": "body { width: 1200px } .lk-live { max-width: none !important } .lk-picture { font-size: 26px }",
     "notebook": "body { width: 850px }",
     "phone": "body { width: 380px }",
 }

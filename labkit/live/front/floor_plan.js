@@ -14,6 +14,7 @@ const LABEL_HEIGHT = 19;
 const TUBE_HEIGHT = 34;
 const TUBE_LEFT = 100;
 const TUBE_STRETCH = { left: 16, right: 22 };  // px that a queue takes from its wires for tasks of different widths
+const MIN_STRETCHED_TUBE = 216;  // px for four short tasks and four that are three times as long
 const BIN_HEIGHT = 48;
 const QUEUE_BAND = 56;
 const ROOMY_PITCH = 54;
@@ -111,10 +112,13 @@ export function curve(from, to) {
 
 function widePlan(scene, width, smallCards) {
   const crowded = scene.workers.length > MAX_WORKER_ROWS;
-  const tubeWidth = Math.round(queuesOnly(scene) ? clamp(width - BESIDE_TUBE, width * 0.48, ROOMY_TUBE) : width * (crowded ? 0.22 : 0.27));
   const single = scene.queues.length === 1;
+  const isStretched = single && costsDiffer(scene) && !queuesOnly(scene);
+  let tubeWidth = Math.round(width * (crowded ? 0.22 : 0.27));
+  if (queuesOnly(scene)) tubeWidth = Math.round(clamp(width - BESIDE_TUBE, width * 0.48, ROOMY_TUBE));
+  else if (isStretched && !crowded) tubeWidth = Math.max(tubeWidth, MIN_STRETCHED_TUBE - TUBE_STRETCH.left - TUBE_STRETCH.right);
   const room = WIDE_HEIGHT - (hasBinsBelow(scene) && !single ? BIN_HEIGHT + 4 : 0);
-  const stretch = single && costsDiffer(scene) && !queuesOnly(scene) ? TUBE_STRETCH : { left: 0, right: 0 };
+  const stretch = isStretched ? TUBE_STRETCH : { left: 0, right: 0 };
   const queues = tubes(scene.queues.length, TUBE_LEFT - stretch.left, tubeWidth + stretch.left + stretch.right, single ? -LABEL_HEIGHT / 2 : 0, room);
   const left = TUBE_LEFT + tubeWidth + 46;
   const workerArea = { x: left, y: 0, w: width - left, h: WIDE_HEIGHT };
