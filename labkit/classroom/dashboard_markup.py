@@ -44,6 +44,13 @@ def question(tally: Tally, poll: Poll | None, *, shown: bool) -> str:
 
 def answers(poll: Poll) -> str:
     """Return the answers as bars or as a table, and the outcome once revealed. ``ANSWERS_STYLE`` is their CSS."""
+    if poll.closed and not poll.cells:
+        return f"{counts(poll)}<p>What happened: <b>{escape(poll.outcome)}</b></p>"
+    return counts(poll)
+
+
+def counts(poll: Poll) -> str:
+    """Return only the bars or the table, in which a check mark shows the outcome once it's revealed."""
     return _table(poll, shown=True) if poll.cells else _histogram(poll)
 
 
@@ -80,8 +87,6 @@ def _histogram(poll: Poll) -> str:
     html = f'<div class="histogram">{rows}</div>'
     if without_bar:
         html += f'<p class="note">{plural(without_bar, "learner")} answered something else.</p>'
-    if poll.closed:
-        html += f"<p>What happened: <b>{escape(poll.outcome)}</b></p>"
     return html
 
 

@@ -56,7 +56,7 @@ def card(style: str, title: str, content: str = "") -> str:
         f"border-left:.45em solid {accent}; background:{accent}22; border-radius:.3em; padding:.6em 1em;"
         " margin:.3em 0; font-size:1.15em; line-height:1.45; max-width:52em"
     )
-    return f'<div style="{css}"><div style="font-weight:700">{title}</div>{content}</div>'
+    return f'<div class="lk-card" style="{css}"><div style="font-weight:700">{title}</div>{content}</div>'
 
 
 def html_lines(text: str) -> str:

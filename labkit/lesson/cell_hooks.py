@@ -33,6 +33,8 @@ from labkit.setup.course_folder import KEEPS
 
 CLOSES = "lab.close()"
 NOT_READY = "There's no result to show yet"
+# The key in an output's metadata that tells the slides which cell to run first.
+NEEDS_KEY = "labkit_needs"
 
 
 class CellHooks:
@@ -215,18 +217,21 @@ class CellHooks:
         self._executions = [earlier for earlier in self._executions if not earlier.performs(cell)]
         execution = self._history.latest(needed)
         first_line = needed.source.strip().partition("\n")[0]
+        metadata = {}
         if execution is not None and not execution.succeeded:
             advice = (
                 "An earlier cell didn't finish. Fix any mistake that it reported, run it again, and continue from"
                 " there. That cell starts with this line:"
             )
         else:
+            metadata[NEEDS_KEY] = needed.id
             advice = (
                 "An earlier cell has to run first. Run it and continue from there. That cell starts with"
                 " this line:"
             )
         markup = f"{html_lines(advice)}<code>{html.escape(first_line)}</code>"
-        show(f"{NOT_READY}. {advice}\n{first_line}\n", card("hint", html.escape(NOT_READY), markup))
+        text = f"{NOT_READY}. {advice}\n{first_line}\n"
+        show(text, card("hint", html.escape(NOT_READY), markup), metadata)
 
     def _set_up(self, lesson: LessonFile, source: str) -> bool:
         """Run the set-up cell unless its lab is open. Return False if there is none afterwards."""

@@ -140,6 +140,12 @@ class Room:
         if self.current and self.current.id == ballot_id and not self.current.outcome:
             self.current = None
 
+    def start_over(self) -> None:
+        """Discard every ballot, for the next group."""
+        self.current = None
+        self._ballots.clear()
+        self._asked.clear()
+
     def vote(self, voter: str, ballot_id: object, choice: object) -> None:
         """Count or change a vote. Raises VotingClosedError, and the errors of ``Ballot.count``."""
         if self.current is None or self.current.id != ballot_id or not self.current.is_open:

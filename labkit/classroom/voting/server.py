@@ -58,7 +58,7 @@ def voting_server(host: str = LOOPBACK, *, address: str | None = None) -> Iterat
 
 
 class _Slides(web.RequestHandler):
-    """Takes a slide to ``show``, a ballot to ``leave`` or neither, and replies with the current ballot."""
+    """Takes a slide to ``show``, a ballot to ``leave``, ``start_over`` or nothing. Replies with the current ballot."""
 
     def initialize(self, room: Room, secret: str, phone_url: str) -> None:
         self._room = room
@@ -73,6 +73,8 @@ class _Slides(web.RequestHandler):
             self._room.show(Slide(**message["show"]))
         elif "leave" in message:
             self._room.leave(message["leave"])
+        elif "start_over" in message:
+            self._room.start_over()
         self.finish(slide_state(self._room.current, self._phone_url))
 
 

@@ -1,4 +1,4 @@
-"""Make the HTML that a question's slide gets: how to vote and how many have voted, or the bars."""
+"""Make the HTML that the slides get: how to vote and how many have voted, or the bars."""
 
 from __future__ import annotations
 
@@ -23,12 +23,17 @@ def slide_state(ballot: Ballot | None, url: str) -> dict[str, object]:
         count += " · voting is closed"
     footer = f'<p class="count">{count}</p>'
     style = f"<style>.labkit-vote {{ {dashboard_markup.ANSWERS_STYLE} }}</style>"
+    result = ""
+    if votes and ballot.outcome:
+        heading = f'<p class="count"><b>{plural(votes, "vote")}</b></p>'
+        result = style + heading + dashboard_markup.counts(ballot.poll)
     return {
         "ballot": ballot.id,
         "open": ballot.is_open,
         "votes": votes,
         "invitation": _invitation(url, count),
         "bars": style + dashboard_markup.answers(ballot.poll) + footer,
+        "result": result,
     }
 
 

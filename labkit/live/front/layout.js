@@ -314,7 +314,9 @@ export class Layout {
     this.part(`worker ${name}`, `lk-worker ${state}`, card);
     if (roomy) {
       const header = { x: card.x + 8, y: card.y + 3, w: card.w - 16, h: 18 };
-      this.part(`name ${name}`, `lk-label ${state} header${worker.status === "reconnecting" ? " recovering" : ""}`, header, name, worker.setting, statusText(worker));
+      const recovering = worker.status === "reconnecting" ? " recovering" : "";
+      const unlimited = worker.setting === "no prefetch limit" ? " unlimited" : "";
+      this.part(`name ${name}`, `lk-label ${state} header${recovering}${unlimited}`, header, name, worker.setting, statusText(worker));
     } else {
       const short = nameWidth < 60 && !tray ? name.split(/[- ]/).at(-1) : name;
       const count = tray || nameWidth < 60 ? "" : `✓${worker.finished - worker.skipped}`;

@@ -24,6 +24,18 @@ export function currentLesson(app) {
   return panel?.hasClass("jp-NotebookPanel") && isLesson(panel.model) ? panel.content : null;
 }
 
+/** Return true while a cell runs or waits for its turn. Its model only says so from JupyterLab 4.3 on. */
+export function isExecuting(cell) {
+  return cell.prompt === "*";
+}
+
+/** Call `action` whenever a session's kernel restarts, whether someone asked for that or it has crashed. */
+export function onKernelRestart(sessionContext, action) {
+  sessionContext.statusChanged.connect((_, status) => {
+    if (status.endsWith("restarting")) action();
+  });
+}
+
 /** Return "down", "restarting" or "up" for a cell that shows labkit/lesson/restart_button.py, or else undefined. */
 export function brokerState(cell) {
   return cell.node.querySelector("[data-labkit-broker]")?.dataset.labkitBroker;

@@ -16,6 +16,13 @@ function nextOutcome(notebook, step) {
   return end && isOutcome(end) ? end : null;
 }
 
+/** Return a cell and those after it, up to the next section. */
+export function restOfSection(notebook, cell) {
+  const below = notebook.widgets.slice(notebook.widgets.indexOf(cell) + 1);
+  const end = below.findIndex(startsSection);
+  return [cell, ...(end < 0 ? below : below.slice(0, end))];
+}
+
 /** Clear the next outcome in the section if the active cell is a step of its experiment: it describes the last run. */
 export function clearOutdatedOutcome(notebook) {
   const step = notebook.activeCell;

@@ -1,6 +1,8 @@
 // The keys, the mouse and the bottom bar of a presentation. No key changes the notebook unless the presenter edits.
+import { catchUpAfterRestarts } from "./catching_up.js";
 import { currentLesson } from "./lessons.js";
 import { follow, inputOf } from "./scrolling.js";
+import { slideEditsOf } from "./slide_edits.js";
 import { markSavedOutputs, resumeAfterReloads } from "./slide_memory.js";
 import { SlideShow } from "./slide_show.js";
 
@@ -21,7 +23,7 @@ function belongsToControl({ target, key }) {
   if (key === "Enter" && target.matches("a, button, summary")) return true;
   if (!target.closest(".jp-OutputArea-output") || !target.matches(CONTROLS)) return false;
   if (target.matches(TEXT_FIELDS)) return key !== "Escape";
-  if (target.matches(SLIDERS)) return key.startsWith("Arrow");
+  if (target.matches(SLIDERS)) return key.startsWith("Arrow") || key === "Home";
   return ["Enter", "ArrowUp", "ArrowDown"].includes(key);
 }
 
@@ -49,6 +51,7 @@ function actionFor(event, commands) {
     ArrowUp: back,
     ArrowLeft: back,
     ArrowRight: () => show.move(1),
+    Home: () => show.startOver(),
     e: () => show.edit(),
     i: () => commands.execute("notebook:interrupt-kernel"),
     Escape: () => commands.execute("deck:stop"),
@@ -58,8 +61,15 @@ function actionFor(event, commands) {
   return action ?? (isShortcut && !event.ctrlKey && !event.metaKey ? nothing : undefined);
 }
 
+/** Let a remote close a notice that has only one button, such as the one about a crashed kernel. */
+function closeNotice(event) {
+  const buttons = document.querySelectorAll(".jp-Dialog-footer button");
+  if (show && event.key === "PageDown" && buttons.length === 1) buttons[0].click();
+}
+
 function onKey(app, event) {
-  if (event.target.closest(".jp-Dialog, .lm-Menu, .lm-CommandPalette, .jp-DocumentSearch-overlay")) return;
+  if (event.target.closest(".jp-Dialog")) closeNotice(event);
+  if (event.target.closest("dialog, .jp-Dialog, .lm-Menu, .lm-CommandPalette, .jp-DocumentSearch-overlay")) return;
   let action;
   if (event.altKey && !event.ctrlKey && event.code === "KeyP" && currentLesson(app)) {
     action = () => app.commands.execute("deck:toggle");
@@ -88,7 +98,12 @@ function addBar(commands) {
   bar.className = "labkit-slide-bar";
   const status = bar.appendChild(document.createElement("span"));
   status.setAttribute("role", "status");
-  const buttons = { Back: () => show?.back(), Next: () => show?.step(), Exit: () => commands.execute("deck:stop") };
+  const buttons = {
+    Back: () => show?.back(),
+    Next: () => show?.step(),
+    "Start over": () => show?.startOver(),
+    Exit: () => commands.execute("deck:stop"),
+  };
   for (const [textContent, onclick] of Object.entries(buttons)) {
     bar.append(Object.assign(document.createElement("button"), { textContent, onclick }));
   }
@@ -113,12 +128,14 @@ export function addPresenting(app) {
     if (currentLesson(app)) {
       const panel = app.shell.currentWidget;
       await Promise.all([markSavedOutputs(panel), panel.context.ready]);
+      slideEditsOf(app, panel);
+      catchUpAfterRestarts(panel);
     }
     const notebook = document.body.dataset.jpDeckMode === "presenting" ? currentLesson(app) : null;
     if (notebook === (show?.notebook ?? null)) return;
     const previous = show?.notebook;
     show?.close();
-    show = notebook && new SlideShow(app.commands, notebook, showStatus);
+    show = notebook && new SlideShow(app.commands, notebook, slideEditsOf(app, notebook.parent), showStatus);
     hasPresented = true;
     showStatus();
     if (!show && previous === currentLesson(app)) follow(previous, () => [previous.activeCell.node]);

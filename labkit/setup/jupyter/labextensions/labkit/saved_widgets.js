@@ -1,5 +1,5 @@
 // A widget only exists in the kernel that created it. Without that kernel, show the HTML that was saved with it.
-import { isLesson } from "./lessons.js";
+import { isLesson, onKernelRestart } from "./lessons.js";
 
 const VIEW = "application/vnd.jupyter.widget-view+json";
 const ANSWER = "labkit_answer"; // the key in an output's metadata
@@ -33,20 +33,25 @@ function keepAnswer(node, output) {
   }
 }
 
-function addFallback(renderer, createRenderer, savedIds, model) {
+function addFallback(renderer, createRenderer, savedIds, { model, sessionContext }) {
   const render = renderer.renderModel.bind(renderer);
   let shown = null;
+  const fallBack = () => showSaved(renderer.node, shown, createRenderer("text/html"));
   renderer.renderModel = async (output) => {
     if (!output.data[VIEW] || !isLesson(model)) return render(output);
     const isLive = () => renderer.widgets?.length > 0;
     // Rendering a question again because its answer was saved would take the keyboard focus away.
     if (isLive() && output === shown) return;
     shown = output;
-    const fallBack = () => showSaved(renderer.node, output, createRenderer("text/html"));
     const rendering = render(output); // takes seconds to give up; succeeds if only the page was reloaded
     if ((await savedIds).includes(output.data[VIEW].model_id) && !isLive()) await fallBack();
     await rendering;
     if (!isLive()) return fallBack();
+    onKernelRestart(sessionContext, () => {
+      if (renderer.isDisposed || !isLive()) return;
+      for (const view of [...renderer.widgets]) view.parent = null;
+      fallBack();
+    });
     const changes = new MutationObserver(() => keepAnswer(renderer.node, output));
     changes.observe(renderer.node, { childList: true, subtree: true });
     keepAnswer(renderer.node, output);
@@ -63,7 +68,7 @@ export function addSavedWidgets(app) {
       const savedIds = context.ready.then(() => outputs().map((output) => output.data?.[VIEW]?.model_id));
       const createRenderer = rendermime.createRenderer.bind(rendermime);
       rendermime.createRenderer = (mimeType) =>
-        addFallback(createRenderer(mimeType), createRenderer, savedIds, context.model);
+        addFallback(createRenderer(mimeType), createRenderer, savedIds, context);
     },
   });
 }

@@ -1,4 +1,5 @@
 // Work out which prediction a slide belongs to, and how much of its answer is on screen.
+import { isExecuting } from "./lessons.js";
 import { SAVED_OUTPUT } from "./slide_memory.js";
 
 // labkit/lesson/predictions.py puts these keys into the metadata of its outputs.
@@ -7,8 +8,7 @@ const OUTCOME = "labkit_outcome";
 const WIDGET = "application/vnd.jupyter.widget-view+json";
 
 const sourceOf = (cell) => cell.model.sharedModel.getSource();
-const isRunning = (cell) => cell.model.executionState === "running";
-const hasRun = (cell) => Boolean(cell.model.executionCount) && !isRunning(cell) && !cell.hasClass(SAVED_OUTPUT);
+const hasRun = (cell) => Boolean(cell.model.executionCount) && !isExecuting(cell) && !cell.hasClass(SAVED_OUTPUT);
 const questionOutput = (cell) => outputsOf(cell).findLast((output) => output.metadata[QUESTION]);
 const asks = (cell) => /\bpredict\(/.test(sourceOf(cell)) || Boolean(questionOutput(cell));
 const reveals = (cell) => /\breveal\w*\(/.test(sourceOf(cell));
@@ -33,7 +33,8 @@ function isOnScreen(node) {
 }
 
 /**
- * Return the question's `cell`, and a `slide` as in labkit/classroom/voting/room.py, for the slide with these cells.
+ * Return the question's `cell`, the element of the `answer` if there is one, and a `slide` as in
+ * labkit/classroom/voting/room.py, for the slide with these cells.
  * Return null unless it's one of the slides from a question to its outcome.
  */
 export function shownPrediction(notebook, shownCells) {
@@ -58,7 +59,7 @@ export function shownPrediction(notebook, shownCells) {
     steps: steps.filter(hasRun).map(({ model }) => `${model.id}:${model.executionCount}`),
     stage: "question",
   };
-  if (steps.some(isRunning)) {
+  if (steps.some(isExecuting)) {
     slide.stage = "running";
   } else if (isShown(outcomeCell) && hasRun(outcomeCell) && (!outcome || isOnScreen(outcome.node))) {
     slide.stage = "outcome";
@@ -66,5 +67,5 @@ export function shownPrediction(notebook, shownCells) {
   } else if (steps.filter(isShown).some(hasRun)) {
     slide.stage = "experiment";
   }
-  return { cell, slide };
+  return { cell, answer: outcome?.node, slide };
 }

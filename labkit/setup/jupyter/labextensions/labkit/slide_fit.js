@@ -1,7 +1,7 @@
 // Scale each slide so that it fills the screen and, if possible, fits on it. The browser's zoom applies on top of that.
 import { browserZoom } from "./browser_zoom.js";
 import { scrollerOf } from "./scrolling.js";
-import { dropPicture } from "./slide_layout.js";
+import { asksForPicture, dropPicture } from "./slide_layout.js";
 
 const DESIGN_WIDTH = 1280; // pixels of the screen that slides.css is written for
 const DESIGN_HEIGHT = 720;
@@ -37,8 +37,8 @@ export function fitSlides(notebook) {
     if (!notebook.node.matches(".jp-Deck *")) return; // the other slides aren't hidden yet
     const room = measureRoom();
     if (room >= 1) return;
-    // A lecture gives up a repeated picture before it gives up its large type.
-    const mustDrop = scale === MIN_SCALE || notebook.hasClass("labkit-lecture");
+    // A lecture gives up a repeated picture before it gives up its large type, unless the slide asks for the picture.
+    const mustDrop = scale === MIN_SCALE || (notebook.hasClass("labkit-lecture") && !asksForPicture(notebook));
     if (mustDrop && dropPicture(notebook)) {
       refit();
     } else {

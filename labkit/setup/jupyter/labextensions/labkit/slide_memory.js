@@ -1,28 +1,34 @@
-// Tell this presentation's outputs from a rehearsal's, and carry them and the current slide across a page reload.
+// Tell this showing's outputs from a rehearsal's, and carry the showing across a page reload.
+import { startedByLab } from "./lessons.js";
 
 export const SAVED_OUTPUT = "labkit-saved-output"; // the class of a cell whose output is from an earlier session
-const KEY = "labkit-slides";
+
+/** Return the time at which the Jupyter server started, or "" if it doesn't answer. */
+function serverStart() {
+  const { baseUrl } = JSON.parse(document.getElementById("jupyter-config-data").textContent);
+  const status = fetch(`${baseUrl}api/status`).then((response) => response.json());
+  return status.then(({ started }) => started).catch(() => "");
+}
 
 const wasReloaded = performance.getEntriesByType("navigation")[0]?.type === "reload";
-// By notebook path: the `place` in its slides, and the ids of the cells that were saved with `freshOutputs`.
+// A showing ends with the lab, even if its tab stays open and is reloaded for the next one.
+const KEY = `labkit-slides ${startedByLab ? await serverStart() : ""}`;
+// By notebook path: the `place` in its slides, its `slideEdits`, and the ids of the cells saved with `freshOutputs`.
 const beforeReload = (wasReloaded && JSON.parse(sessionStorage.getItem(KEY))) || {};
 const memory = structuredClone(beforeReload);
 const markedPanels = new WeakSet();
 
-function remember({ context }, facts) {
+export function remember({ context }, facts) {
   memory[context.path] = { ...memory[context.path], ...facts };
 }
 
 /** Return a fact from before the reload, but only the first time. */
-function recall({ context }, name) {
+export function recall({ context }, name) {
   const facts = beforeReload[context.path] ?? {};
   const value = facts[name];
   delete facts[name];
   return value;
 }
-
-export const rememberPlace = (panel, place) => remember(panel, { place });
-export const recallPlace = (panel) => recall(panel, "place");
 
 export async function resumeAfterReloads(commands) {
   window.addEventListener("pagehide", () => sessionStorage.setItem(KEY, JSON.stringify(memory)));

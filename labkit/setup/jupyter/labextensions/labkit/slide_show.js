@@ -1,9 +1,11 @@
 // A notebook while it is presented. jupyterlab-slideshow shows the slide of the active cell; this decides which it is.
-import { brokerState, isLecture } from "./lessons.js";
+import { DEAD_WIDGET, isQuestion, neededCell, runUnseen } from "./catching_up.js";
+import { brokerState, isExecuting, isLecture } from "./lessons.js";
 import { follow, inputOf, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
 import { fitSlides } from "./slide_fit.js";
-import { chartsOf, layOut } from "./slide_layout.js";
-import { SAVED_OUTPUT, autosave, recallPlace, rememberPlace } from "./slide_memory.js";
+import { chartsOf, layOut, showSetup } from "./slide_layout.js";
+import { SAVED_OUTPUT, autosave, recall, remember } from "./slide_memory.js";
+import { confirmStartOver } from "./start_over.js";
 import { Voting, hasVoting } from "./voting.js";
 
 const STATUS_INTERVAL = 300; // milliseconds; there is no signal for a change in a widget, such as Restart RabbitMQ
@@ -16,12 +18,13 @@ function isCode(cell) {
 }
 
 function isRunning(cell) {
-  return cell.model.executionState === "running" || brokerState(cell) === "restarting";
+  return isExecuting(cell) || brokerState(cell) === "restarting";
 }
 
 function needsRun(cell) {
   if (!isCode(cell) || isRunning(cell) || !cell.model.sharedModel.getSource().trim()) return false;
-  return cell.model.executionCount === null || cell.hasClass(SAVED_OUTPUT) || Boolean(brokerState(cell));
+  const isOutdated = cell.hasClass(SAVED_OUTPUT) || cell.hasClass(DEAD_WIDGET);
+  return cell.model.executionCount === null || isOutdated || Boolean(brokerState(cell));
 }
 
 /** Return true if running this cell would scroll past text or code that hasn't been on the screen yet. */
@@ -54,13 +57,16 @@ function expandSectionsAround(notebook, cell) {
 }
 
 export class SlideShow {
-  /** `onChange` is called whenever `status` may have changed. */
-  constructor(commands, notebook, onChange) {
+  /** `edits` is from slide_edits.js. `onChange` is called whenever `status` may have changed. */
+  constructor(commands, notebook, edits, onChange) {
     this.commands = commands;
     this.notebook = notebook;
+    this.edits = edits;
+    edits.enterSlides();
     this.voting = hasVoting ? new Voting(this) : null;
     this.onChange = () => {
       this.voting?.update();
+      if (!notebook.isDisposed) showSetup(notebook, this.cells);
       onChange();
     };
     this.isLecture = isLecture(notebook.model);
@@ -69,13 +75,14 @@ export class SlideShow {
     this.fit = fitSlides(notebook);
     this.isEditing = false;
     this.isClosed = false;
+    this.isBusy = false; // with something that no cell on the slide shows
     this.chart = null; // the output that has the screen to itself
     this.seenCharts = new Set();
     this.panel = notebook.parent;
     this.session = this.panel.sessionContext;
     this.timer = setInterval(this.onChange, STATUS_INTERVAL);
     notebook.stateChanged.connect(this.onStateChanged, this);
-    this.resume(recallPlace(this.panel));
+    this.resume(recall(this.panel, "place"));
   }
 
   /** Start at the place where the page was reloaded, or else at the active cell. */
@@ -96,7 +103,8 @@ export class SlideShow {
   close() {
     this.isClosed = true;
     clearInterval(this.timer);
-    rememberPlace(this.panel, null);
+    remember(this.panel, { place: null });
+    this.edits.leaveSlides();
     this.voting?.close();
     this.fit.stop();
     this.notebook.removeClass(LECTURE);
@@ -106,6 +114,7 @@ export class SlideShow {
 
   onStateChanged(notebook) {
     if (notebook.mode !== "edit") {
+      if (this.isEditing) this.edits.backUp();
       this.isEditing = false;
     } else if (!this.isEditing) {
       // A click has put the cursor into code, where the next key would be typed.
@@ -142,14 +151,19 @@ export class SlideShow {
     return cell?.node.querySelector(".widget-html:has([data-labkit-broker]) + button");
   }
 
+  /** True if the kernel can take a cell. Before it has started, JupyterLab would ask the presenter to choose one. */
+  get hasKernel() {
+    return this.session.isReady && !this.session.kernelDisplayStatus.endsWith("restarting");
+  }
+
   /** A line that tells the presenter where they are, and what the next key does. */
   get status() {
     let hint = "Space: next slide";
     if (this.isEditing) {
       hint = "Editing. Shift+Enter: run the cell · Esc: stop editing";
-    } else if (!this.session.isReady) {
+    } else if (!this.hasKernel) {
       hint = "Starting Python…";
-    } else if (this.cells.some(isRunning)) {
+    } else if (this.isBusy || this.cells.some(isRunning)) {
       hint = "Running…";
     } else if (this.restartButton) {
       hint = "Space: restart RabbitMQ";
@@ -162,14 +176,16 @@ export class SlideShow {
     } else if (this.position === this.slides.length - 1) {
       hint = "Esc: leave the slides";
     }
-    return `${this.position + 1} / ${this.slides.length} · ${hint}`;
+    const parts = [`${this.position + 1} / ${this.slides.length}`, hint];
+    if (!this.isEditing && this.edits.update().some((cell) => this.cells.includes(cell))) parts.push(this.edits.whereabouts);
+    return parts.filter(Boolean).join(" · ");
   }
 
   /** Run the slide's next cell; if there is none, show the rest of a tall slide, its charts, and then the next slide. */
   step() {
     const cell = this.cells.find(needsRun);
     const scroller = scrollerOf(this.notebook);
-    if (this.cells.map(brokerState).includes("restarting")) return;
+    if (this.isBusy || this.cells.map(brokerState).includes("restarting")) return;
     // An impatient key press would skip the animation.
     if (this.isLecture && this.cells.some(isRunning)) return;
     if (this.restartButton) {
@@ -220,7 +236,7 @@ export class SlideShow {
     this.chart = chart;
     if (chart) this.seenCharts.add(chart);
     layOut(this.notebook, this.cells, chart);
-    rememberPlace(this.panel, { position: this.position, chart: this.charts.indexOf(chart) });
+    remember(this.panel, { place: { position: this.position, chart: this.charts.indexOf(chart) } });
     scrollerOf(this.notebook).scrollTop = 0;
     this.fit.refit();
     this.onChange();
@@ -231,18 +247,63 @@ export class SlideShow {
     for (const cell of this.cells.filter(isCode)) this.run(cell);
   }
 
-  run(cell) {
-    // Before the kernel has started, JupyterLab would ask the presenter to choose one.
-    if (!this.session.isReady) return;
+  /** `supplied` are the cells that have just been run for this one's sake. */
+  run(cell, supplied = []) {
+    if (!this.hasKernel) return;
     this.select(cell);
-    cell.removeClass(SAVED_OUTPUT);
+    cell.node.classList.remove(SAVED_OUTPUT, DEAD_WIDGET);
     if (this.chart) this.display();
     this.commands.execute("notebook:run-cell").finally(() => {
       if (this.isClosed || this.notebook.isDisposed) return;
-      if (!this.isEditing && this.cells.includes(cell)) this.showResult(cell);
+      const needed = neededCell(this.notebook, cell);
+      if (needed && !supplied.includes(needed)) {
+        this.catchUp(cell, needed, supplied);
+      } else if (!this.isEditing && this.cells.includes(cell)) {
+        this.showResult(cell);
+      }
       autosave(this.commands, this.panel);
       this.onChange();
     });
+    this.onChange();
+  }
+
+  /** Run the cell that another one has to wait for: a question out of sight, and an experiment on its own slide. */
+  async catchUp(cell, needed, supplied) {
+    const isWaiting = () => !this.isClosed && !this.isEditing && this.cells.includes(cell);
+    const position = this.slides.findIndex((cells) => cells.includes(needed));
+    cell.model.clearExecution();
+    if (!isWaiting()) return;
+    if (position >= 0 && !isQuestion(needed)) {
+      this.move(position - this.position);
+      this.run(needed);
+      return;
+    }
+    await this.whileBusy(runUnseen(this.panel, needed));
+    if (isWaiting()) this.run(cell, [...supplied, needed]);
+  }
+
+  /** Ignore Space until this promise has settled. */
+  async whileBusy(promise) {
+    this.isBusy = true;
+    await promise.catch(console.warn);
+    this.isBusy = false;
+  }
+
+  /** Once the presenter has confirmed, make the slides, the kernel and the phones ready for the next group. */
+  async startOver() {
+    await this.edits.backUp();
+    const isConfirmed = await confirmStartOver(this.edits.whereabouts);
+    if (this.isClosed) return;
+    this.select(this.notebook.activeCell);
+    if (!isConfirmed) return;
+    this.edits.undo();
+    const clear = () => this.notebook.widgets.filter(isCode).forEach((cell) => cell.model.clearExecution());
+    clear();
+    this.move(-this.position);
+    this.voting?.startOver();
+    await this.whileBusy(this.session.restartKernel());
+    clear(); // a cell that was running may have added to its output
+    autosave(this.commands, this.panel);
     this.onChange();
   }
 

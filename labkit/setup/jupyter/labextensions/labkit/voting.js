@@ -1,4 +1,5 @@
 // With --vote, tell the voting server what the slides show, and put its QR code or its bars next to the question.
+// In a lecture, the bars appear again next to the answer.
 // The panel isn't one of the cell's outputs, so the room's key is never saved with the notebook.
 import { announce } from "./announcements.js";
 import { shownPrediction } from "./shown_prediction.js";
@@ -61,12 +62,16 @@ export class Voting {
     return true;
   }
 
+  /** Discard all votes, and tell the phones to wait for the first question. */
+  startOver() {
+    this.send(() => ({ start_over: true }));
+  }
+
   /** Report the slide if it has changed, or else fetch the latest count. */
   update() {
     const { show } = this;
-    const previous = this.prediction;
     this.prediction = show.isClosed || show.notebook.isDisposed ? null : shownPrediction(show.notebook, show.cells);
-    if (!this.isAsking || this.prediction.cell !== previous?.cell) this.remove();
+    if (this.node.parentNode !== this.host) this.remove();
     const slide = this.prediction?.slide;
     const report = JSON.stringify(slide ? [slide, show.position] : null);
     if (report !== this.reported) {
@@ -104,9 +109,18 @@ export class Voting {
     return prediction?.slide.stage === "question" && show.cells.includes(prediction.cell);
   }
 
+  /** The element that the panel belongs in, or null if it isn't needed. */
+  get host() {
+    if (this.isAsking) return this.prediction.cell.node;
+    const { prediction, show, state } = this;
+    const hasResult = prediction?.slide.outcome && state?.ballot === this.ballot && state.result;
+    return (show.isLecture && hasResult && prediction.answer) || null;
+  }
+
   /** Return the name and the HTML of what the panel should show. */
   get view() {
     const { state, ballot } = this;
+    if (!this.isAsking) return ["result", state.result];
     if (!state) return ["notice", UNAVAILABLE];
     if (state.ballot !== ballot) return ["notice", ELSEWHERE];
     if (!state.open || sessionStorage.getItem(BARS_SHOWN + ballot)) return ["bars", state.bars];
@@ -114,19 +128,20 @@ export class Voting {
   }
 
   draw() {
-    if (!this.isAsking) return;
+    const { host } = this;
+    if (!host) return;
     const [view, html] = this.view;
     if (html !== this.html) this.node.innerHTML = html;
     this.html = html;
     if (this.node.isConnected && this.node.dataset.view === view) return;
     this.node.dataset.view = view;
-    this.prediction.cell.node.append(this.node);
-    this.node.parentNode.dataset.vote = view;
+    host.append(this.node);
+    host.dataset.vote = view;
     this.show.fit.refit();
   }
 
   remove() {
-    if (!this.node.isConnected) return;
+    if (!this.node.parentNode) return;
     delete this.node.parentNode.dataset.vote;
     this.node.remove();
     if (!this.show.isClosed) this.show.fit.refit();
