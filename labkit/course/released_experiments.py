@@ -28,5 +28,10 @@ _DIGESTS = {
     ("05", "sweep-outcome"): ["e8b1e4d9efa5", "5218027da208", "77b4c893019c"],
     ("05", "third-outcome"): ["8ee0890c2585", "60fc0e0521ba", "f9ccdcea7669"],
     ("05", "where-outcome"): ["33deea3f4d9a", "bcc274491ab9", "1eee99916ee4"],
+    ("lecture", "durability-outcome"): ["f0b5d3385f3c"],
+    ("lecture", "fair-outcome"): ["b50e2c448a42"],
+    ("lecture", "lost-outcome"): ["cffdee67caac"],
+    ("lecture", "manual-ack-outcome"): ["01d667553332"],
+    ("lecture", "round-robin-outcome"): ["d12fc796eb49"],
 }
 RELEASED_EXPERIMENTS = {digest for digests in _DIGESTS.values() for digest in digests}

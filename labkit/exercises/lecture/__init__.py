@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
+import io
+
 from labkit import survival, tasks
 from labkit.errors import FeatureRefusedError
 from labkit.lab import Lab
@@ -33,7 +36,9 @@ class RestartExperiment:
         """Restart RabbitMQ if it's the lab's own. Otherwise, the result will be prerecorded and labeled as such."""
         self._before = survival.count(self._lab, self._queues)
         if self._lab.broker.can_restart:
-            self._lab.restart_broker()
+            # The lab would print the broker's address, which nobody in the room needs.
+            with contextlib.redirect_stdout(io.StringIO()):
+                self._lab.restart_broker()
 
     def count_messages(self) -> SurvivalMatrix:
         """Return what is left of each kind of message in each kind of queue."""

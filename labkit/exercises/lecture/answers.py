@@ -23,8 +23,8 @@ def reveal_round_robin(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Round-robin”."""
     prediction.reveal(
         nearest_option(run.makespan, prediction.options, TOTAL_TIMES),
-        "The workers take turns whether they're busy or not, so Ada got every long task. Ben finished early but"
-        " couldn't help, because those tasks were already in her buffer.",
+        "The workers take turns, busy or not, so Ada got every long task. Ben couldn't help, because those tasks"
+        " were already in her buffer.",
         restated=None,
     )
     claims: Claims = {
@@ -56,8 +56,8 @@ def reveal_manual_ack(lab: Lab, prediction: Prediction, run: Run) -> None:
     finished = len(run.ledger.finished_by(survivor))
     prediction.reveal(
         _task_count(finished),
-        "RabbitMQ redelivered Ben's three unacked tasks to Ada, so nothing was lost. The catch: if a worker"
-        " crashes after sending an email but before the ack, that email goes out twice.",
+        "RabbitMQ redelivered Ben's three unacked tasks to Ada. The catch: a crash between the email and its ack"
+        " sends that email twice.",
         restated=None,
     )
     claims: Claims = {
