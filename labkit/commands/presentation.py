@@ -31,7 +31,7 @@ PLUGIN_SETTINGS: dict[str, dict[str, object]] = {
 NOTES = MINE / "speaker-notes.html"
 KEYS = (
     "Space or PageDown runs the next cell on the slide, or advances once all its cells have run. PageUp goes back.\n"
-    "E lets you edit the code. Esc exits the slides, and Alt+P returns to them."
+    "E lets you edit the code, and Home starts over. Esc exits the slides, and Alt+P returns to them."
 )
 
 

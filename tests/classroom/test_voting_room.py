@@ -79,6 +79,16 @@ class Lecture(RuleBasedStateMachine):
         self.rounds[self.number] += self.number in self.revealed
         self.reopen()
 
+    @rule()
+    def start_over(self):
+        self.room.start_over()
+        assert self.room.phone_state("p") == {"ballot": None}
+        self.rounds.update(range(len(QUESTIONS)))
+        self.started.clear()
+        self.revealed.clear()
+        self.slides.clear()
+        self.go_to(0)
+
     @rule(stage=st.sampled_from(["running", "experiment"]))
     def run_the_experiment(self, stage):
         self.runs += 1
@@ -115,6 +125,9 @@ class Lecture(RuleBasedStateMachine):
     def the_slide_and_the_phones_agree_with_the_log(self):
         choices = list(self.votes.values())
         assert shown_counts(self.room) == [choices.count(0), choices.count(1)]
+        result = slide_state(self.room.current, URL)["result"]
+        expected = shown_counts(self.room) if choices and self.number in self.revealed else []
+        assert [int(count) for count in re.findall(r"<b>(\d+)<", result)] == expected
         for voter in VOTERS:
             phone = self.room.phone_state(voter)
             assert phone["question"] == QUESTIONS[self.number][1]

@@ -16,6 +16,8 @@ from labkit.lesson.predictions import OUTCOME_KEY
 
 pytestmark = pytest.mark.timeout(600)
 
+REUSES_ROUND_ROBIN = "runs[0].ledger is baseline._earlier.ledger"
+
 
 def slide_type(cell):
     return cell.metadata.get("slideshow", {}).get("slide_type")
@@ -56,8 +58,13 @@ def test_the_topics_run_in_reverse_order_and_can_be_changed_in_class(broker, tmp
         # The speaker notes suggest this edit.
         edits = {"manual-ack-run": ("crash_in=2", 'crash_in=2, crash_when="after"')}
         assert teacher.explained("manual-ack-outcome", edits, "run.counts.done_twice") == 1
-        shown = teacher.outcome("fair-outcome", {"fair-run": ("[None, 1]", "[2]")})
-        assert YOUR_VERSION in shown and teacher.value("runs[0].explain()") in shown
+        shown = teacher.outcome("fair-outcome", {"fair-run": ("limit = 1", "limit = 2")})
+        assert YOUR_VERSION in shown and teacher.value("runs[1].explain()") in shown
+        assert teacher.value(REUSES_ROUND_ROBIN)
+        edits = {"fair-run": ('(2, "emails", names=["Ada", "Ben"]', '(3, "emails", names=["A", "B", "C"]')}
+        teacher.outcome("fair-outcome", edits)
+        assert not teacher.value(REUSES_ROUND_ROBIN)
+        assert teacher.value("[worker.subscription.prefetch for worker in runs[0].team]") == [0, 0, 0]
         if broker.can_restart:
             teacher.outcome("durability-outcome", {"durability-run": ("experiment.restart_broker()", "pass")})
             assert teacher.value("{result.kept for result in survived.values()}") == {3}

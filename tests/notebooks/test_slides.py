@@ -31,6 +31,11 @@ LECTURE_OUTPUTS = {
     "chart": ".lk-chart img",
     "panel": ".lk-worker",
 }
+PROOF = ".jp-deck-mod-onscreen .lk-chart > img, .labkit-explained .lk-picture"
+FAIR_DISPATCH_SLIDE = 24
+SHOWN_TEXT = """[...document.querySelectorAll(".jp-deck-mod-onscreen, .labkit-explained")]
+    .flatMap((cell) => [...cell.querySelectorAll(".jp-Cell-inputWrapper, .jp-Cell-outputWrapper")])
+    .filter((part) => part.clientHeight).map((part) => part.innerText).join(" ")"""
 FITS = """(element) => {
     const box = element.getBoundingClientRect();
     return box.height > 0 && box.left >= 0 && box.top >= 0 && box.right <= innerWidth && box.bottom <= innerHeight;
@@ -168,13 +173,24 @@ def test_the_space_bar_gives_the_whole_lecture_in_large_type_without_scrolling(p
             page.keyboard.press("Space")
         page.wait_for_function(f"{widget}.hasClass('jp-deck-mod-onscreen')", timeout=READY)
         if cell.id == "setup" or (cell.cell_type == "code" and "jupyter" not in cell.metadata):
+            assert_readable()
+            assert "lab." not in page.evaluate(SHOWN_TEXT), (
+                "an experiment shows its setup, not the lab's code"
+            )
             page.keyboard.press("Space")
         if cell.cell_type == "code":
-            has_run = f"{widget}.model.executionCount && {widget}.model.executionState !== 'running'"
+            has_run = f"{widget}.model.executionCount && {widget}.prompt !== '*'"
             page.wait_for_function(has_run, polling=200, timeout=RUN)
         if content := LECTURE_OUTPUTS.get(cell.id.rpartition("-")[2]):
             page.locator(".jp-deck-mod-onscreen").locator(content).first.wait_for(timeout=READY)
         assert_readable()
+        if cell.id.endswith("-outcome"):
+            heading = page.locator(".jp-deck-mod-onscreen h4").bounding_box()
+            proof = page.locator(PROOF).locator("visible=true").bounding_box()
+            assert heading["y"] < proof["y"] and proof["height"] > 200
+        shown = page.evaluate(SHOWN_TEXT)
+        assert not re.search(r"Click a task|127\.0\.0\.1", shown)
+        assert "prefetch" not in shown or int(status.inner_text().split()[0]) >= FAIR_DISPATCH_SLIDE
     expect(status).to_contain_text("30 / 30")
 
     # Rerunning an experiment makes its outcome and its chart run again, too.

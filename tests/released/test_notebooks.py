@@ -130,6 +130,13 @@ def test_a_course_from_the_latest_release_counts_as_adapted_only_after_an_edit(l
     assert adapted(text.replace("consumers=", "timeout=5, consumers="))
 
 
+def test_a_course_with_the_first_lecture_keeps_the_labs_answers(tmp_path):
+    path = tmp_path / "lecture.ipynb"
+    path.write_text(released("815ec6cf", "notebooks/lecture.ipynb"), encoding="utf-8")
+    outcomes = [cell for cell in lesson_in(as_original(path)).cells if cell.is_outcome]
+    assert [cell.adapted for cell in outcomes] == [False] * 5
+
+
 def test_a_changed_experiment_in_a_learners_copy_is_explained(broker, tmp_path):
     edits = [("equal(10, cost=15)", "equal(20, cost=600)"), ("task 3", "task 1"), ("sleep(2)", "sleep(0)")]
     with learner_in("02", tmp_path, release="f97ec51c") as learner:

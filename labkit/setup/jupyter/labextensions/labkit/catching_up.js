@@ -7,6 +7,7 @@ const WIDGET = "application/vnd.jupyter.widget-view+json";
 const SET_UP = /^lab = Lab\(/m;
 
 const watchedPanels = new WeakSet();
+const lostSetups = new WeakMap(); // by panel: the setup cell, from a restart until it has run again
 
 const sourceOf = (cell) => cell.model.sharedModel.getSource();
 const outputsOf = (cell) => cell.model.outputs?.toJSON() ?? [];
@@ -28,22 +29,27 @@ export function neededCell(notebook, cell) {
   return notebook.widgets.find((candidate) => candidate.model.id === id);
 }
 
+/** Run a lecture's setup cell if a restart has undone it. The kernel would too, but it would say so on the slide. */
+export function setUpAgain(panel) {
+  const cell = lostSetups.get(panel);
+  lostSetups.delete(panel);
+  if (cell && isLecture(panel.model)) runUnseen(panel, cell).catch(console.warn);
+}
+
 /** After each kernel restart, mark the cells whose controls are gone, and set a lecture's lab up again. */
 export function catchUpAfterRestarts(panel) {
   if (watchedPanels.has(panel)) return;
   watchedPanels.add(panel);
   const session = panel.sessionContext;
-  let setUp = null;
   onKernelRestart(session, () => {
-    for (const cell of panel.content.widgets) {
+    const cells = panel.content.widgets;
+    for (const cell of cells) {
       if (outputsOf(cell).some((output) => output.data?.[WIDGET]) && !isQuestion(cell)) cell.addClass(DEAD_WIDGET);
     }
-    // The kernel would run this cell by itself, but say so on whichever slide comes next.
-    setUp = panel.content.widgets.find((cell) => cell.model.executionCount && SET_UP.test(sourceOf(cell)));
+    lostSetups.set(panel, cells.find((cell) => cell.model.executionCount && SET_UP.test(sourceOf(cell))));
   });
-  session.statusChanged.connect((_, status) => {
-    if (status !== "idle" || !setUp) return;
-    if (isLecture(panel.model)) runUnseen(panel, setUp).catch(console.warn);
-    setUp = null;
+  session.statusChanged.connect(() => {
+    // The signal's own status can be the last "idle" of the kernel that is being stopped.
+    if (session.kernelDisplayStatus === "idle") setUpAgain(panel);
   });
 }

@@ -1,5 +1,5 @@
 // A notebook while it is presented. jupyterlab-slideshow shows the slide of the active cell; this decides which it is.
-import { DEAD_WIDGET, isQuestion, neededCell, runUnseen } from "./catching_up.js";
+import { DEAD_WIDGET, isQuestion, neededCell, runUnseen, setUpAgain } from "./catching_up.js";
 import { brokerState, isExecuting, isLecture } from "./lessons.js";
 import { follow, inputOf, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
 import { fitSlides } from "./slide_fit.js";
@@ -250,6 +250,7 @@ export class SlideShow {
   /** `supplied` are the cells that have just been run for this one's sake. */
   run(cell, supplied = []) {
     if (!this.hasKernel) return;
+    setUpAgain(this.panel);
     this.select(cell);
     cell.node.classList.remove(SAVED_OUTPUT, DEAD_WIDGET);
     if (this.chart) this.display();
@@ -299,9 +300,10 @@ export class SlideShow {
     this.edits.undo();
     const clear = () => this.notebook.widgets.filter(isCode).forEach((cell) => cell.model.clearExecution());
     clear();
+    const restart = this.whileBusy(this.session.restartKernel());
     this.move(-this.position);
     this.voting?.startOver();
-    await this.whileBusy(this.session.restartKernel());
+    await restart;
     clear(); // a cell that was running may have added to its output
     autosave(this.commands, this.panel);
     this.onChange();
