@@ -42,7 +42,7 @@ def run(args):
         return command.run(args.pytest, yes=args.yes)
     wanted = ["--night"] * args.night + args.pytest
     if args.brokers:
-        return several_brokers.run(args.brokers, wanted, pytest)
+        return several_brokers.run(args.brokers, wanted, pytest, args.yes)
     if args.pytest == ["--version"]:  # the packages are installed by now, and no test will run
         return pytest(wanted)
     if args.unit:
@@ -63,7 +63,7 @@ def run(args):
         return pytest([*_in_processes(parallel), *wanted])
     status = _run_all(wanted, parallel)
     if args.night and not args.pytest and status != INTERRUPTED:
-        return several_brokers.run_at_night(pytest) or status
+        return several_brokers.run_at_night(pytest, args.yes) or status
     return status
 
 

@@ -68,7 +68,11 @@ def test_a_series_overrides_the_rabbitmq_that_the_environment_names(started, tmp
 
 def test_with_docker_a_version_is_an_image_unless_a_private_node_is_requested(started, monkeypatch):
     monkeypatch.setattr(several_brokers, "engine_answers", lambda: True)
-    assert several_brokers.run(["3.10", "4.3.1"], [], passing_tests) == 0
+    monkeypatch.setattr(several_brokers, "has_image", lambda image: "3.10" in image)
+    monkeypatch.setattr(several_brokers, "user_agrees", lambda question: False)
+    with pytest.raises(SetupError, match=r"have rabbitmq:4\.3\.1-management\."):
+        several_brokers.run(["3.10", "4.3.1"], [], passing_tests)
+    assert several_brokers.run(["3.10", "4.3.1"], [], passing_tests, yes=True) == 0
     monkeypatch.setenv("LABKIT_BROKER", "node")
     assert several_brokers.run(["3.10"], [], passing_tests) == 0
     assert started == ["rabbitmq:3.10-management", "rabbitmq:4.3.1-management", "3.10.1"]

@@ -14,11 +14,13 @@ from labkit.base.paths import state_path
 from labkit.base.progress import say
 from labkit.commands import arguments
 from labkit.errors import LabError, SetupError
-from labkit.setup.docker_cli import engine_answers
+from labkit.setup.consent import user_agrees
+from labkit.setup.docker_cli import engine_answers, has_image
 
 LESSONS = ["tests/notebooks/test_running.py"]
 NIGHT_BROKERS = ["3.10"]  # private nodes from earlier releases still run it
 NIGHT_IMAGES = ["4.0", "4.3", "4.3+quorum", "4.3+strict", "4.3+user"]  # only with Docker
+IMAGE = "rabbitmq:{}-management"
 LEARNER = "learner"  # the user of "+user", and its virtual host
 OTHERS = ("LABKIT_AMQP_URL", "LABKIT_MANAGEMENT_URL", "LABKIT_AMQP_PORT", "LABKIT_MANAGEMENT_PORT")
 SERIES = re.compile(r"\d+\.\d+")
@@ -30,17 +32,19 @@ def uses_docker():
     return forced == "compose" or (forced != "node" and engine_answers())
 
 
-def run_at_night(pytest):
+def run_at_night(pytest, yes=False):
     """Run the lessons on the nightly brokers, and return the exit status. In CI, all of them must be available."""
     if uses_docker():
-        return run(NIGHT_BROKERS + NIGHT_IMAGES, LESSONS, pytest)
+        return run(NIGHT_BROKERS + NIGHT_IMAGES, LESSONS, pytest, yes)
     status = run(NIGHT_BROKERS, LESSONS, pytest)
     say(f"Without Docker, the lessons were not run on {', '.join(NIGHT_IMAGES)}.")
     return status or (1 if os.environ.get("CI") else 0)
 
 
-def run(names, wanted, pytest):
+def run(names, wanted, pytest, yes=False):
     """Run the tests on each broker and print the table. Return 0 if all were available and no test failed, else 1."""
+    if not yes and uses_docker():
+        _ask_for_images(names)
     rows, good = [], True
     for name in names:
         report = _home(name) / "report.xml"
@@ -68,6 +72,16 @@ def run(names, wanted, pytest):
     return 0 if good else 1
 
 
+def _ask_for_images(names):
+    """Raise SetupError unless Docker has these brokers' images, or the user allows it to download them."""
+    versions = sorted({name.partition("+")[0] for name in names} - {"node"})
+    missing = ", ".join(image for image in map(IMAGE.format, versions) if not has_image(image))
+    if missing and not user_agrees(f"Download {missing}? Docker keeps its images outside the lab's folder."):
+        raise SetupError(
+            f"Docker doesn't have {missing}.", do="Add --yes, or set LABKIT_BROKER=node to use private nodes."
+        )
+
+
 @contextlib.contextmanager
 def running(name):
     """Start the broker of this name, and set the environment in which everything finds it and no other."""
@@ -80,7 +94,7 @@ def running(name):
     elif uses_docker():
         ours |= {
             "LABKIT_BROKER": "compose",
-            "RABBITMQ_IMAGE": f"rabbitmq:{base}-management",
+            "RABBITMQ_IMAGE": IMAGE.format(base),
             "COMPOSE_PROJECT_NAME": f"labkit-matrix-{os.getpid()}-{re.sub(r'[^0-9a-z]', '-', name)}",
         }
     elif SERIES.fullmatch(base):
