@@ -26,6 +26,7 @@ function keydown(event) {
 
 /** Group the controls under the title, and make the feedback a live region. ipywidgets has no options for either. */
 function addRoles(box, id) {
+  if (!box.firstElementChild) return;  // its output has been cleared
   const radios = box.querySelector(".widget-radio-box");
   const group = radios ?? box;
   box.firstElementChild.id = id;
