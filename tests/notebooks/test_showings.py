@@ -206,6 +206,16 @@ def test_an_edit_on_a_slide_lasts_for_its_showing_and_in_a_backup(hall):
     assert cells_in(backup)["experiment"].source == edited
 
 
+def test_a_tab_that_outlives_the_lab_begins_a_new_showing(hall):
+    hall.ask_and_vote()
+    hall.saved()
+    hall.page.route("**/api/status", lambda route: route.fulfill(json={"started": "later"}))
+    hall.page.reload()
+    hall.wait_for(1, "Space: run")
+    hall.press("ArrowRight", QUESTION_SLIDE, "Space: run")
+    assert not hall.page.get_by_text("How many?").locator("visible=true").count()
+
+
 def test_space_carries_on_after_a_kernel_restart_and_keeps_the_votes(hall):
     page = hall.page
     hall.ask_and_vote()

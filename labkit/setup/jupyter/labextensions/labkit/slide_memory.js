@@ -2,6 +2,7 @@
 import { startedByLab } from "./lessons.js";
 
 export const SAVED_OUTPUT = "labkit-saved-output"; // the class of a cell whose output is from an earlier session
+const KEY = "labkit-slides";
 
 /** Return the time at which the Jupyter server started, or "" if it doesn't answer. */
 function serverStart() {
@@ -11,10 +12,19 @@ function serverStart() {
 }
 
 const wasReloaded = performance.getEntriesByType("navigation")[0]?.type === "reload";
-// A showing ends with the lab, even if its tab stays open and is reloaded for the next one.
-const KEY = `labkit-slides ${startedByLab ? await serverStart() : ""}`;
+const started = startedByLab ? await serverStart() : "";
+
+/** Return what this tab knew before it was reloaded. If the lab has restarted since, a new showing begins. */
+function storedMemory() {
+  const stored = wasReloaded && JSON.parse(sessionStorage.getItem(KEY));
+  const notebooks = stored?.notebooks ?? {};
+  if (stored?.started === started) return notebooks;
+  const presented = Object.keys(notebooks).filter((path) => notebooks[path].place);
+  return Object.fromEntries(presented.map((path) => [path, { place: { position: 0 } }]));
+}
+
 // By notebook path: the `place` in its slides, its `slideEdits`, and the ids of the cells saved with `freshOutputs`.
-const beforeReload = (wasReloaded && JSON.parse(sessionStorage.getItem(KEY))) || {};
+const beforeReload = storedMemory();
 const memory = structuredClone(beforeReload);
 const markedPanels = new WeakSet();
 
@@ -31,7 +41,7 @@ export function recall({ context }, name) {
 }
 
 export async function resumeAfterReloads(commands) {
-  window.addEventListener("pagehide", () => sessionStorage.setItem(KEY, JSON.stringify(memory)));
+  window.addEventListener("pagehide", () => sessionStorage.setItem(KEY, JSON.stringify({ started, notebooks: memory })));
   // The page's address sometimes names only the notebook's folder, and then JupyterLab doesn't reopen the notebook.
   const path = Object.keys(beforeReload).find((candidate) => beforeReload[candidate].place);
   if (!path) return;
