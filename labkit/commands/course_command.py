@@ -19,7 +19,7 @@ from labkit.base.paths import state_directory
 from labkit.base.progress import say
 from labkit.base.typed_commands import shell_word
 from labkit.base.words import plural
-from labkit.commands import arguments, start_command
+from labkit.commands import arguments, presentation, start_command
 from labkit.commands.temporary_brokers import temporary_brokers
 from labkit.errors import LabError
 from labkit.setup import course_folder
@@ -67,7 +67,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _edit(args: argparse.Namespace) -> int:
     page = f"lab/tree/{quote(Copies().file_names('all')[0])}"
-    options = [start_command.WITHOUT_VOILA]
+    options = [start_command.WITHOUT_VOILA, presentation.LASTING_EDITS]
     return start_command.serve(args, "JupyterLab", page, options, root=args.folder.resolve())
 
 

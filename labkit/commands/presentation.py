@@ -22,6 +22,8 @@ HOME = bootstrap.STATE / "jupyter"
 SETTINGS = "projector"
 WORKSPACES = HOME / "projector-workspaces"
 OWN_SETTINGS = f"--LabApp.user_settings_dir={HOME / SETTINGS}"
+# For a teacher who is writing a course: an edit on a slide is saved like any other.
+LASTING_EDITS = "--ServerApp.tornado_settings={'page_config_data': {'labkitEditsLast': True}}"
 PLUGIN_SETTINGS: dict[str, dict[str, object]] = {
     "jupyterlab-slideshow/plugin": {"active": True},
     # Slides need this mode, and JupyterLab fails if it is switched on while a notebook is loading.

@@ -47,8 +47,8 @@ EXPERIMENT = "# a line of code\n" * 11 + 'HTML(f"<div id=picture style=height:48
 def present(page):
     """A function that opens a notebook as slides, and returns the status line below them."""
 
-    def present(notebook):
-        options = [*presentation.options(), EXPOSED]
+    def present(notebook, *more_options):
+        options = [*presentation.options(), EXPOSED, *more_options]
         keep_notebooks_as_they_are(presentation.SETTINGS)
         lesson = f"lab/tree/{stack.enter_context(stored(notebook))}"
         server = stack.enter_context(jupyter_servers.jupyterlab(None, lesson, options))
@@ -91,7 +91,7 @@ def test_the_documented_keys_present_a_notebook_and_change_it_only_on_purpose(pa
         page.keyboard.press(key)
         expect(status).to_contain_text(then, timeout=READY)
 
-    status = present(rehearsed_lesson())
+    status = present(rehearsed_lesson(), presentation.LASTING_EDITS)
     sources = page.evaluate(SOURCES)
     press("Space", "1 / 3 · Space: next slide")
     press("PageDown", "2 / 3 · Space: run")
@@ -122,6 +122,7 @@ def test_the_documented_keys_present_a_notebook_and_change_it_only_on_purpose(pa
     page.keyboard.type("print('edited', 1 + 1) ")
     press("Shift+Enter", "2 / 3 · Space: next slide")
     page.get_by_text("edited 2").wait_for(timeout=READY)
+    assert page.evaluate(f"{NOTEBOOK}.model.toJSON().cells[3].source").startswith("print('edited'")
 
     page.keyboard.press("Escape")
     status.wait_for(state="hidden", timeout=READY)

@@ -4,6 +4,8 @@ import { recall, remember } from "./slide_memory.js";
 
 const NOTICE_TIME = 15_000; // milliseconds
 
+// labkit/commands/presentation.py sets this while a teacher edits a course.
+const editsLast = JSON.parse(document.getElementById("jupyter-config-data").textContent).labkitEditsLast;
 const editsByPanel = new WeakMap();
 
 const sourceOf = (cell) => cell.model.sharedModel.getSource();
@@ -50,6 +52,7 @@ class SlideEdits {
 
   /** Count every change from now on as made on a slide. */
   enterSlides() {
+    if (editsLast) return;
     this.update();
     this.written = new Map();
     for (const cell of this.panel.content.widgets) {

@@ -12,8 +12,8 @@ export function confirmStartOver(whereabouts) {
   dialog.setAttribute("aria-label", "Start over");
   const form = append(dialog, "form", { method: "dialog" });
   append(form, "h2", { textContent: "Start over?" });
-  append(form, "p", { textContent: "This clears the outputs, the votes and any edits made on the slides." });
-  if (whereabouts) append(form, "p", { textContent: `${whereabouts}.` });
+  append(form, "p", { textContent: "This clears the outputs and the votes, and returns to the first slide." });
+  if (whereabouts) append(form, "p", { textContent: `It also undoes what you edited on the slides. ${whereabouts}.` });
   // Cancel has the focus, so that a stray press of Space can't clear anything.
   append(form, "button", { textContent: "Cancel", autofocus: true });
   append(form, "button", { textContent: "Start over", value: CONFIRMED });
