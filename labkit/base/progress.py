@@ -7,6 +7,7 @@ neither, it is printed as an ordinary line every 10 seconds.
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import html
 import shutil
 import sys
@@ -74,7 +75,9 @@ def say_if_possible(text: str) -> None:
 def waiting(doing: str, *, shown: bool = True) -> Iterator[Wait]:
     """Show during this block what is being done and for how long, if it is not short."""
     wait, over = Wait(doing), threading.Event()
-    thread = threading.Thread(target=_show, args=(wait, over), name="progress", daemon=True)
+    # ipykernel 7 keeps the running cell in a context variable, which a new thread doesn't inherit.
+    context = contextvars.copy_context()
+    thread = threading.Thread(target=context.run, args=(_show, wait, over), name="progress", daemon=True)
     if shown:
         thread.start()
     try:

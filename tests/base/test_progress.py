@@ -1,5 +1,6 @@
 """What takes long is one quiet line with the seconds: on a terminal, in a notebook, and in a file."""
 
+import contextvars
 import os
 import re
 import subprocess
@@ -150,3 +151,14 @@ def test_a_parallel_commands_progress_is_printed_and_ctrl_c_ends_it(capfd, monke
         raise KeyboardInterrupt
     assert child.poll() is not None
     until(lambda: not threads[0].is_alive(), "the thread to end")  # or its last line lands in the next test
+
+
+def test_a_wait_is_shown_in_the_context_of_its_caller(monkeypatch):
+    """That's how a kernel knows which cell the progress belongs to."""
+    cell = contextvars.ContextVar("cell", default="another cell")
+    cell.set("this cell")
+    seen = []
+    monkeypatch.setattr(progress, "_show", lambda wait, over: seen.append(cell.get()))
+    with progress.waiting("Working"):
+        pass
+    assert seen == ["this cell"]
