@@ -65,6 +65,8 @@ def test_the_topics_run_in_reverse_order_and_can_be_changed_in_class(broker, tmp
         teacher.outcome("fair-outcome", edits)
         assert not teacher.value(REUSES_ROUND_ROBIN)
         assert teacher.value("[worker.subscription.prefetch for worker in runs[0].team]") == [0, 0, 0]
+        teacher.outcome("fair-outcome", {"fair-run": ("prefetch=limit", "prefetch=2, concurrency=2")})
+        assert teacher.value("[worker.subscription.concurrency for worker in runs[0].team]") == [2, 2]
         if broker.can_restart:
             teacher.outcome("durability-outcome", {"durability-run": ("experiment.restart_broker()", "pass")})
             assert teacher.value("{result.kept for result in survived.values()}") == {3}

@@ -36,7 +36,9 @@ class Baseline:
             with waiting("Running the same tasks without a limit, for comparison"):
                 self._lab.queue(QUEUE)
                 for worker in run.team:
-                    self._lab.workers(1, QUEUE, names=[worker.name], speed=worker.speed or 1)
+                    concurrency = _concurrency(worker)
+                    speed = worker.speed or 1
+                    self._lab.workers(1, QUEUE, names=[worker.name], speed=speed, concurrency=concurrency)
                 return self._lab.run(workload, QUEUE, name=NAME)
         finally:
             self._lab.progress = had_progress
@@ -49,6 +51,10 @@ def _is_baseline(earlier: Run, run: Run) -> bool:
     return same_tasks and list(map(_settings, earlier.team)) == list(map(_settings, run.team))
 
 
-def _settings(worker: WorkerSetup) -> WorkerSetup:
+def _settings(worker: WorkerSetup) -> tuple[WorkerSetup, int]:
     """Return a worker's setup without its prefetch limit, and without what differs from run to run anyway."""
-    return replace(worker, id=0, since=0.0, subscription=None)
+    return replace(worker, id=0, since=0.0, subscription=None), _concurrency(worker)
+
+
+def _concurrency(worker: WorkerSetup) -> int:
+    return worker.subscription.concurrency if worker.subscription else 1
