@@ -5,12 +5,14 @@ When memory runs out, the kernel usually kills only that child. docs/reference/j
 
 from __future__ import annotations
 
+import time
+
 from labkit.base.words import duration
-from labkit.judge.evidence import sentence_on_duplicates
+from labkit.judge.evidence import MEASURABLE, sentence_on_duplicates
 from labkit.judge.fault_trials import FAULT_TIMEOUT, TASK_SECONDS, expect_done_after_fault
 from labkit.judge.tapped_program import TappedProgram
-from labkit.judge.task_log import WHOLE_WORK
-from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
+from labkit.judge.task_log import WHOLE_WORK, TaskDelivery
+from labkit.judge.trial_runner import STUCK_AFTER, NothingTriedError, TrialRunner
 from labkit.judge.unfinished import (
     DecidedError,
     expect_done,
@@ -25,6 +27,8 @@ CHILD_KILLED = "When only the child process running a task was killed"
 NOT_IDENTIFIED = (
     "The judge couldn't identify a child process that does the work, so it only killed the whole program"
 )
+SHARE_BEFORE_KILL = 1 / 3  # of a task's time
+MAX_SECONDS_BEFORE_KILL = 1.0
 ATTEMPTS = 3
 FIRST_SECONDS = 1.0  # of a task whose process is killed
 TOLERANCE = 0.5  # seconds by which a task that the parent does itself may be late
@@ -35,7 +39,7 @@ def program_killed(runner: TrialRunner) -> TrialResult:
     children_of = {program: ChildProcesses(runner, program) for program in runner.start("Ada", "Ben")}
     histories = runner.publish_new(8, TASK_SECONDS)
     program, delivery = expect_held_task(runner)
-    program.kill()
+    _kill_mid_task(runner, program, delivery)
     if not runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT):
         return not_shown("RabbitMQ didn't notice that the connection was lost")
     (survivor,) = (other for other in children_of if other is not program)
@@ -63,6 +67,21 @@ def program_killed(runner: TrialRunner) -> TrialResult:
     outcome = outcome or "the worker took long enough that it could have run the task again"
     expect_done(runner, runner.publish_new(1, TASK_SECONDS), "child")
     return result.adding(f"{CHILD_KILLED}, {outcome}")
+
+
+def _kill_mid_task(runner: TrialRunner, program: TappedProgram, delivery: TaskDelivery) -> None:
+    """Kill the program once it has had time to start the task, but not to finish it.
+
+    Only then does it show whether a worker skips a task that another one has started. Raises NothingTriedError if the
+    kill came too late.
+    """
+    history = next(history for history in runner.log.tasks if delivery in history.deliveries)
+    seconds = history.task.seconds
+    delay = min(SHARE_BEFORE_KILL * (MEASURABLE if seconds is None else seconds), MAX_SECONDS_BEFORE_KILL)
+    runner.wait_until(lambda: delivery.answer, delivery.time + delay - time.perf_counter())
+    program.kill()
+    if seconds and seconds >= MEASURABLE and program.wire.ended - delivery.time >= WHOLE_WORK * seconds:
+        raise NothingTriedError("The worker had nearly finished its task before the judge could kill it")
 
 
 def _kill_child(runner: TrialRunner, program: TappedProgram, suspect: Suspect) -> str:

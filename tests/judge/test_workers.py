@@ -21,6 +21,7 @@ from labkit.judge import (
     deadly_task,
     hanging_task,
     judge,
+    kill_trial,
     task_trials,
     trial_runner,
     trial_schedule,
@@ -90,7 +91,7 @@ VERDICTS = {
 # By default: a program and one trial of it.
 QUICK = (
     ("EarlyAck", "kill"),
-    ("LocksTasks", "kill"),
+    ("LocksSlowly", "kill"),
     ("OwnDeadLetters", "works"),
     ("RequeuesForever", "impossible"),
     ("RemembersTexts", "kill"),
@@ -275,6 +276,14 @@ def test_a_deadly_task_that_finishes_before_the_kill_does_not_count_as_given_up(
     )
     (finding,) = findings_of("LimitedMany", command("LimitedMany"), ["deadly"], broker).values()
     assert finding.verdict is Verdict.NOT_SHOWN and "before the judge could kill it" in finding.what, finding
+
+
+def test_a_kill_that_comes_at_the_end_of_a_task_proves_nothing(broker, command, monkeypatch):
+    """On a busy machine, the judge may be late. The worker could have finished, so skipping the task looks right."""
+    monkeypatch.setattr(trial_schedule, "ATTEMPTS", 1)
+    monkeypatch.setattr(kill_trial, "SHARE_BEFORE_KILL", 0.85)
+    (finding,) = findings_of("LocksTasks", command("LocksTasks"), ["kill"], broker).values()
+    assert finding.verdict is Verdict.NOT_SHOWN and "nearly finished" in finding.what, finding
 
 
 def test_work_in_another_thread_after_an_early_acknowledgement_is_found(broker, command):

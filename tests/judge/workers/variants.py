@@ -156,6 +156,13 @@ class LocksTasks(Worker):
         super().handle(channel, method, properties, body)
 
 
+class LocksSlowly(LocksTasks):
+    def handle(self, channel, method, properties, body):
+        if not method.redelivered:
+            time.sleep(0.05)  # like a lock on another machine
+        super().handle(channel, method, properties, body)
+
+
 class DropsKnownIds(Worker):
     seen = frozenset()
 
