@@ -30,6 +30,30 @@ lab.workers(1, "tasks")
 run = lab.run(tasks.equal(3, cost=0), "tasks")
 print("finished", run.counts.done)"""
 QUESTION_SLIDE, EXPERIMENT_SLIDE, OUTCOME_SLIDE, CONTROLS_SLIDE = 2, 3, 4, 5
+# After one reload, hold back the answers that say "the slides are on" and "here is the notebook to resume".
+HOLD_BACK_ANSWERS = """if (sessionStorage.getItem("slow link")) {
+    sessionStorage.removeItem("slow link");
+    Error.stackTraceLimit = Infinity;
+    const fetch = window.fetch;
+    const held = (window.heldBack = {});
+    let hasSaved = false;
+    window.fetch = async (request, options) => {
+        const isSetting = request.url?.includes("settings/jupyterlab-slideshow");
+        const isResuming = new Error().stack.includes("resumeAfterReloads");
+        const kind = isSetting ? hasSaved && request.method === "GET" && "setting" : isResuming && "notebook";
+        hasSaved ||= isSetting && request.method === "PUT";
+        const response = await fetch(request, options);
+        if (kind && !held[kind]) await new Promise((resolve) => (held[kind] = resolve));
+        return response;
+    };
+    window.deliverAnswers = async () => {
+        let changes = 0;
+        new MutationObserver(() => (changes += 1)).observe(document.body, {attributeFilter: ["data-jp-deck-mode"]});
+        for (const deliver of Object.values(held)) deliver();
+        await (await fetch("/api/status")).json();  // the page reads the answers above before this later one
+        return changes;
+    };
+}"""
 
 
 def lecture(folder):
@@ -204,6 +228,20 @@ def test_an_edit_on_a_slide_lasts_for_its_showing_and_in_a_backup(hall):
     assert saved["title"].source == "# My title"
     assert list(backup.parent.glob(f"{hall.file.stem}-*")) == [backup]
     assert cells_in(backup)["experiment"].source == edited
+
+
+def test_late_answers_from_the_server_do_not_undo_esc(hall):
+    page = hall.page
+    page.add_init_script(HOLD_BACK_ANSWERS)
+    page.evaluate("sessionStorage.setItem('slow link', 'once')")
+    page.reload()
+    hall.wait_for(1, "Space: run")
+    page.wait_for_function("Object.keys(window.heldBack).length === 2", timeout=READY)
+    page.keyboard.press("Escape")
+    expect(hall.status).to_have_text("", timeout=READY)
+    changes_of_mode = page.evaluate("window.deliverAnswers()")
+    assert changes_of_mode == 0
+    hall.press("Alt+p", 1, "Space: run")
 
 
 def test_a_tab_that_outlives_the_lab_begins_a_new_showing(hall):

@@ -5,6 +5,7 @@ import { addNarrowScreens } from "./narrow_screens.js";
 import { addNewLines } from "./new_lines.js";
 import { addPresenting } from "./presenting.js";
 import { addSavedWidgets } from "./saved_widgets.js";
+import { ignoreOutdatedSetting } from "./slides_setting.js";
 import { addStepping } from "./stepping.js";
 import { addTour } from "./tour.js";
 
@@ -27,6 +28,7 @@ export default {
   autoStart: true,
   activate(app) {
     addSavedWidgets(app); // before JupyterLab reopens any notebook
+    if (startedByLab) ignoreOutdatedSetting(app.serviceManager);
     app.restored.then(() => {
       // Voila, which serves the playground, loads extensions too, but has no notebook editor.
       if (!app.commands.hasCommand("notebook:run-cell")) return;

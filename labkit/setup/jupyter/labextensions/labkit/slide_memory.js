@@ -48,7 +48,8 @@ export async function resumeAfterReloads(commands) {
   const panel = await commands.execute("docmanager:open", { path });
   await panel.context.ready;
   // jupyterlab-slideshow resumes only if its `active` setting is on, and Esc in any window turns that off for all.
-  if (document.body.dataset.jpDeckMode !== "presenting") await commands.execute("deck:start");
+  // Once the place has been recalled, the slides have resumed, and the presenter may have left them again.
+  if (beforeReload[path].place) await commands.execute("deck:start");
 }
 
 /** Mark the outputs that a notebook was opened with, until their cells run again. */
