@@ -235,8 +235,12 @@ def test_late_answers_from_the_server_do_not_undo_esc(hall):
     page.add_init_script(HOLD_BACK_ANSWERS)
     page.evaluate("sessionStorage.setItem('slow link', 'once')")
     page.reload()
+    page.wait_for_function("'notebook' in window.heldBack", timeout=READY)
+    # JupyterLab does this itself, unless the page's address names only the folder.
+    path = hall.file.relative_to(bootstrap.ROOT).as_posix()
+    page.evaluate("(path) => void window.jupyterapp.commands.execute('docmanager:open', {path})", path)
     hall.wait_for(1, "Space: run")
-    page.wait_for_function("Object.keys(window.heldBack).length === 2", timeout=READY)
+    page.wait_for_function("'setting' in window.heldBack", timeout=READY)
     page.keyboard.press("Escape")
     expect(hall.status).to_have_text("", timeout=READY)
     changes_of_mode = page.evaluate("window.deliverAnswers()")
