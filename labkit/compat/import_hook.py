@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import importlib
-import importlib.util
 import sys
 from collections.abc import Sequence
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 from typing import Any
 
-from labkit.compat import renamed
+from labkit.compat import moved_modules, renamed
 from labkit.compat.aliases import alias_arguments, alias_attributes, alias_names
 
 
@@ -29,32 +28,23 @@ class _OldNamesLoader:
         add_old_names(module)
 
 
-class _MovedModuleLoader:
-    """Gives ``import old_name`` the module that replaced it."""
-
-    def __init__(self, new_name: str) -> None:
-        self._new_name = new_name
-
-    def create_module(self, spec: ModuleSpec) -> None:
-        return None
-
-    def exec_module(self, module: ModuleType) -> None:
-        sys.modules[module.__name__] = importlib.import_module(self._new_name)
-
-
 class _Finder:
     """Handles the modules that ``renamed`` mentions, and leaves all others to Python."""
 
     def __init__(self) -> None:
         owners = [*renamed.ATTRIBUTES, *renamed.ARGUMENTS]
-        self._modules = {*renamed.NAMES, *renamed.EXTENSIONS, *(owner.partition(":")[0] for owner in owners)}
+        self._modules = {
+            *renamed.NAMES,
+            *renamed.EXTENSIONS,
+            *moved_modules.FORMER_PARENTS,
+            *(owner.partition(":")[0] for owner in owners),
+        }
 
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        if new_name := _new_name(name):
-            moved: Any = _MovedModuleLoader(new_name)  # importlib.abc.Loader would slow down every start
-            return ModuleSpec(name, moved)
+        if spec := moved_modules.find_spec(name):
+            return spec
         if name not in self._modules:
             return None
         spec = PathFinder.find_spec(name, path, target)
@@ -62,18 +52,6 @@ class _Finder:
             wrapper: Any = _OldNamesLoader(spec.loader)
             spec.loader = wrapper
         return spec
-
-
-def _new_name(name: str) -> str | None:
-    """Return the name that a module has since it, or a package that contains it, was moved; None if it wasn't."""
-    if name in renamed.MODULES:
-        return renamed.MODULES[name]
-    package, _, submodule = name.rpartition(".")
-    if package and (new_package := _new_name(package)):
-        new_name = f"{new_package}.{submodule}"
-        if importlib.util.find_spec(new_name):
-            return new_name
-    return None
 
 
 def install() -> None:
@@ -84,6 +62,8 @@ def install() -> None:
 
 def add_old_names(module: ModuleType) -> None:
     """Add everything that ``renamed`` lists for this module."""
+    if module.__name__ in moved_modules.FORMER_PARENTS:
+        moved_modules.add_former_submodules(module)
     if module.__name__ in renamed.EXTENSIONS:
         importlib.import_module(renamed.EXTENSIONS[module.__name__])
     prefix = f"{module.__name__}:"

@@ -105,6 +105,12 @@ MODULES = {
     "labkit.words": "labkit.base.words",
 }
 
+# Packages of which only the public names remain in their place, each with the package that has its submodules now.
+FORMER_PACKAGES: dict[str, str] = {}
+
+# Subfolders, each with the modules that used to be next to it.
+SUBFOLDERS: dict[str, str] = {}
+
 # Names in a module. The target is another name in that module, "module:name", or "module:" for a whole module.
 NAMES = {
     "labkit": {"schedule": "labkit.compat.schedule:"},
