@@ -51,7 +51,6 @@ from labkit import brokers, management  # noqa: E402
 from labkit.brokers.compose_broker import ComposeBroker  # noqa: E402
 from labkit.brokers.private_broker import PrivateBroker  # noqa: E402
 from labkit.brokers.remote_broker import RemoteBroker  # noqa: E402
-from labkit.classroom.sandbox import find_sandbox  # noqa: E402
 from labkit.errors import LabError  # noqa: E402
 from labkit.lab import Lab  # noqa: E402
 from labkit.ledger import Ledger  # noqa: E402
@@ -59,6 +58,7 @@ from labkit.setup import bootstrap, jupyter_settings, python_packages, system_pa
 from labkit.setup.docker_cli import engine_answers  # noqa: E402
 from labkit.setup.find_programs import find_rabbitmq  # noqa: E402
 from labkit.tap import Tap  # noqa: E402
+from labkit.teaching.classroom.sandbox import find_sandbox  # noqa: E402
 
 LEARNERS, NIGHT_LEARNERS = 3, 30
 NIGHT_STORMS = 100
@@ -114,7 +114,10 @@ def pytest_addoption(parser):
         "--leftovers", type=int, default=None, help="kill every lesson's kernel so often (test_leftovers)"
     )
     parser.addoption(
-        "--learners", type=int, default=None, help="how many run a lesson in one class (tests/classroom)"
+        "--learners",
+        type=int,
+        default=None,
+        help="how many run a lesson in one class (tests/teaching/classroom)",
     )
 
 

@@ -51,5 +51,5 @@ def test_every_imported_package_is_declared_and_pinned():
     dependencies = re.search(r"^dependencies = \[$(.*?)^\]", project, re.M | re.S)[1]
     assert imported - set(re.findall(r'^ +"([\w-]+)', dependencies, re.M)) == OPTIONAL
     assert imported - pinned(ROOT / "requirements.txt") == OPTIONAL
-    other_files = [ROOT / "tests" / "requirements.txt", *(ROOT / "labkit").glob("*/*requirements.txt")]
+    other_files = [ROOT / "tests" / "requirements.txt", *(ROOT / "labkit").rglob("*requirements.txt")]
     assert OPTIONAL - pinned(*other_files) == set()

@@ -25,8 +25,8 @@ ANYTHING = (
         *("base/file_lock.py", "base/open_files.py", "base/streams.py"),  # modules that only one system has
         "base/notebook_server.py",
         "commands/",
-        "classroom/management_proxy.py",
-        "classroom/teacher_page.py",
+        "teaching/classroom/management_proxy.py",
+        "teaching/classroom/teacher_page.py",
         "pytest_plugin.py",
         "results/run.py",  # the causes are needed only for an explanation
     ),
@@ -35,7 +35,7 @@ ANYTHING = (
     "bench/browser.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
-    *("compare/saving.py", "compare/studies/study.py", "watch/report_files.py"),  # charts
+    *("compare/saving.py", "compare/studies/study.py", "tools/diagnosis/report_files.py"),  # charts
     *("compare/planning.py", "compare/simulation.py"),  # NumPy, which the judge must start without
     *("tasks/__init__.py", "compare/compare.py", "exercises/shared/recorded_runs.py"),  # pandas and charts
 )

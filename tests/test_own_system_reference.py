@@ -16,11 +16,22 @@ from labkit import tasks
 from labkit.alerts import rules
 from labkit.alerts.queue_activity import FAMILIES
 from labkit.exercises.lesson_08.real_prometheus import rule_file
-from labkit.judge import (
-    TRIALS,
-    Finding,
-    Judgement,
-    Verdict,
+from labkit.judge import TRIALS, Finding, Judgement, Verdict
+from labkit.plan import plan
+from labkit.results import measures
+from labkit.tasks.reading.attributes import USUAL_NAMES
+from labkit.tasks.reading.column_names import NAMES, Role
+from labkit.tools.diagnosis import (
+    diagnosis,
+    flow_symptoms,
+    loss_symptoms,
+    report_files,
+    setting_symptoms,
+    windows,
+)
+from labkit.tools.diagnosis.findings import Problem
+from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
+from labkit.tools.judge import (
     alarm_trial,
     deadly_task,
     fault_trials,
@@ -30,13 +41,7 @@ from labkit.judge import (
     task_log,
     trial_runner,
 )
-from labkit.plan import broker_check, plan, recommendation, strategy_check, stretch, worker_counts
-from labkit.results import measures
-from labkit.tasks.reading.attributes import USUAL_NAMES
-from labkit.tasks.reading.column_names import NAMES, Role
-from labkit.watch import diagnosis, flow_symptoms, loss_symptoms, report_files, setting_symptoms, windows
-from labkit.watch.findings import Problem
-from labkit.watch.sample_file import SAMPLE_FILE
+from labkit.tools.plan import broker_check, recommendation, strategy_check, stretch, worker_counts
 
 JUDGE = "judge-trials.md"
 PLAN = "workload-files.md"
@@ -143,7 +148,7 @@ def test_each_verdict_is_written_as_documented(verdict):
 
 
 def test_the_typical_verdicts_are_those_that_the_nightly_tests_expect():
-    readme = (ROOT / "tests" / "judge" / "workers" / "README.md").read_text(encoding="utf-8")
+    readme = (ROOT / "tests" / "tools" / "judge" / "workers" / "README.md").read_text(encoding="utf-8")
     expected = {row[0].strip("`"): row[3:5] for row in table(readme, "Worker")}
     workers_by_row = [
         ["tutorial.py"],

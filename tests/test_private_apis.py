@@ -46,7 +46,7 @@ def test_the_installed_ipython_still_has_that_method():
 
 
 def test_the_judge_finds_a_celery_tasks_queue_by_its_public_attributes():
-    folder = ROOT / "labkit" / "judge" / "worker_side"
+    folder = ROOT / "labkit" / "tools" / "judge" / "worker_side"
     command = [sys.executable, "-c", CELERY_WITHOUT_PRIVATE_METHOD]
     assert subprocess.check_output(command, cwd=folder, text=True).split() == [
         "celery",

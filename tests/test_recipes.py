@@ -21,7 +21,7 @@ pytestmark = pytest.mark.timeout(600)
 
 # The tests that run the Python blocks of other pages, which are parts of someone's own project.
 PYTHON_RUN_ELSEWHERE = {
-    "frameworks.md": "judge/test_framework_apps.py",
+    "frameworks.md": "tools/judge/test_framework_apps.py",
     "judge.md": "setup/test_install_commands.py",
 }
 # Every command line that begins like this is run here.
@@ -33,16 +33,16 @@ COMMANDS_RUN_ELSEWHERE = {
     "--present": "notebooks/test_slides.py",
     "bench": "bench/test_bench.py",
     "broker": "commands/test_cli.py",
-    "class": "classroom/test_class.py",
-    "course": "course/test_teacher_and_student.py",
+    "class": "teaching/classroom/test_class.py",
+    "course": "teaching/course/test_teacher_and_student.py",
     "doctor": "commands/test_doctor.py",
-    "join": "classroom/test_class.py",
-    "judge": "judge/test_framework_apps.py",
-    "loads": "watch/test_own_system.py",
+    "join": "teaching/classroom/test_class.py",
+    "judge": "tools/judge/test_framework_apps.py",
+    "loads": "tools/diagnosis/test_own_system.py",
     "playground": "playground/test_playground.py",
     "report": "lesson/test_report.py",
     "send": "commands/test_terminals.py",
-    "site": "site/test_site.py",
+    "site": "teaching/site/test_site.py",
     "start": "commands/test_start.py",
     "tap": "commands/test_tap.py",
     "test": "test_unit_run.py",

@@ -129,7 +129,9 @@ def test_only_single_modules_that_exist_are_exempt_from_strict_checks():
     settings = (ROOT / "pyproject.toml").read_text("utf-8")
     overrides = settings.partition("[[tool.mypy.overrides]]")[2].partition("[tool.importlinter]")[0]
     exempt = re.findall(r'"(labkit\b.*?)"', overrides)
-    assert exempt and not any(name.startswith(("labkit.watch", "labkit.course")) for name in exempt)
+    assert exempt and not any(
+        name.startswith(("labkit.tools.diagnosis", "labkit.teaching.course")) for name in exempt
+    )
     assert [name for name in exempt if not (ROOT / f"{name.replace('.', '/')}.py").is_file()] == []
 
 

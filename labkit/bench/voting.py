@@ -20,9 +20,9 @@ from labkit.bench import picture
 from labkit.bench.browser import chromium, missing_browser
 from labkit.bench.costs import alternate
 from labkit.bench.results import Measure, Section
-from labkit.classroom.voting.server import VotingServer, voting_server
 from labkit.errors import LabError
 from labkit.lab import Lab
+from labkit.teaching.classroom.voting.server import VotingServer, voting_server
 
 PHONES = 300
 PHONE_INTERVAL = 2.0  # seconds between polls, as in phone.html

@@ -14,8 +14,8 @@ from labkit.bench.results import Measure, Section
 from labkit.errors import WaitTimeoutError
 from labkit.lab import Lab
 from labkit.management.http_client import Traffic
-from labkit.watch.address import TIMEOUT
-from labkit.watch.sampler import SLOW_INTERVAL, QueueSampler
+from labkit.tools.diagnosis.address import TIMEOUT
+from labkit.tools.diagnosis.sampler import SLOW_INTERVAL, QueueSampler
 
 WORKERS = 200
 CHANNELS_PER_WORKER = 10  # one consumes from the watched queue, and the rest from another one

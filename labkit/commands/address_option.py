@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 
 from labkit.base.progress import say
-from labkit.classroom.address import address_families, parse_address
 from labkit.commands.invalid_arguments import InvalidArgumentsError, blaming_arguments
+from labkit.teaching.classroom.address import address_families, parse_address
 
 
 def add_address(parser: argparse.ArgumentParser, purpose: str) -> None:

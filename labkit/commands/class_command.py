@@ -19,17 +19,17 @@ from typing import TYPE_CHECKING
 from labkit.base.ports import port_free
 from labkit.base.progress import say, say_if_possible, waiting
 from labkit.base.words import some
-from labkit.classroom.own_certificate import OwnCertificate, load_certificate
 from labkit.commands import address_option, arguments, start_command
 from labkit.commands.invalid_arguments import InvalidArgumentsError, blaming_arguments
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import current_course, notebooks_in
+from labkit.teaching.classroom.own_certificate import OwnCertificate, load_certificate
 
 if TYPE_CHECKING:
-    from labkit.classroom.hub import Hub
-    from labkit.classroom.roster import Roster
-    from labkit.classroom.sandbox import Sandbox
+    from labkit.teaching.classroom.hub import Hub
+    from labkit.teaching.classroom.roster import Roster
+    from labkit.teaching.classroom.sandbox import Sandbox
 
 HOME = bootstrap.STATE / "class"
 FIRST_PORT = 8000
@@ -134,7 +134,7 @@ def run(args: argparse.Namespace) -> int:
     if args.port and not port_free(args.port):  # before the installation, which can take minutes
         raise PortTakenError(f"Port {args.port} is already in use.", do="Choose another port with --port.")
     bootstrap.ensure_environment(args.argv, also=[bootstrap.CLASS_REQUIREMENTS])
-    from labkit.classroom.hub import lock
+    from labkit.teaching.classroom.hub import lock
 
     with lock(HOME):
         start_command.inspect_course()
@@ -173,8 +173,8 @@ def _chosen_certificate(args: argparse.Namespace, address: str | None) -> OwnCer
 
 def _available_sandbox() -> Sandbox | None:
     """Return the sandbox for the class's servers, or say why there is none."""
-    from labkit.classroom.bytecode import compile_modules
-    from labkit.classroom.sandbox import find_sandbox
+    from labkit.teaching.classroom.bytecode import compile_modules
+    from labkit.teaching.classroom.sandbox import find_sandbox
 
     try:
         sandbox = find_sandbox(HOME)
@@ -191,13 +191,13 @@ def _hold(
 ) -> int:
     """Start the broker, the hub and all servers, and run until Ctrl-C or SIGTERM."""
     from labkit import management
-    from labkit.classroom import accounts
-    from labkit.classroom.hub import SERVER_LOGS, Hub, free_ports
-    from labkit.classroom.listener import VoteListener
-    from labkit.classroom.own_brokers import lessons_with_own_broker
-    from labkit.classroom.results import Results
-    from labkit.classroom.roster import CLASS, TEACHER, Roster
     from labkit.lesson.votes import CHECK
+    from labkit.teaching.classroom import accounts
+    from labkit.teaching.classroom.hub import SERVER_LOGS, Hub, free_ports
+    from labkit.teaching.classroom.listener import VoteListener
+    from labkit.teaching.classroom.own_brokers import lessons_with_own_broker
+    from labkit.teaching.classroom.results import Results
+    from labkit.teaching.classroom.roster import CLASS, TEACHER, Roster
 
     alone = " ".join(lessons_with_own_broker(waits_for_restarts=args.restarts == "wait"))
     roster = Roster(HOME)
@@ -275,7 +275,7 @@ def _say_address(hub: Hub, certificate: OwnCertificate | None) -> None:
 
 def _hand_out_codes(roster: Roster, hub: Hub) -> None:
     """Print the codes and write the slips. If the previous slips have another address, say so first."""
-    from labkit.classroom.login_slips import address_on_slips, write_slips
+    from labkit.teaching.classroom.login_slips import address_on_slips, write_slips
 
     say("\nThese codes are passwords, so don't project this terminal:")
     for member in roster:
@@ -293,8 +293,8 @@ def _hand_out_codes(roster: Roster, hub: Hub) -> None:
 def _export(args: argparse.Namespace) -> int:
     """Write the results of the exercises to the file ``args.export``; the class may be open meanwhile."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.classroom.results import Results
-    from labkit.classroom.roster import Roster
+    from labkit.teaching.classroom.results import Results
+    from labkit.teaching.classroom.roster import Roster
 
     existed = args.export.exists()
     for note in Results(Roster(HOME)).export(args.export):

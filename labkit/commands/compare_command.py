@@ -278,7 +278,7 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
 
 def _has_arrival_file(args: argparse.Namespace, settings: Mapping[str, Any]) -> bool:
     """Return True if the workload is a file on which ``plan`` can compare strategies."""
-    from labkit.plan.worker_counts import MAX_STAND_INS
+    from labkit.tools.plan.worker_counts import MAX_STAND_INS
 
     return has_file(args) and settings["workload"].stand_in_share <= MAX_STAND_INS
 

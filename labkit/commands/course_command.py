@@ -26,7 +26,7 @@ from labkit.setup import course_folder
 from labkit.setup.lesson_copies import Copies
 
 if TYPE_CHECKING:
-    from labkit.course.review import CellFinding
+    from labkit.teaching.course.review import CellFinding
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -46,7 +46,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Create, open or check the course. Return 1 if a student would trip over something."""
     arguments.ensure_environment(args)
-    from labkit.course.new_course import create_course, is_unused
+    from labkit.teaching.course.new_course import create_course, is_unused
 
     is_new = is_unused(args.folder)
     if is_new:
@@ -74,7 +74,7 @@ def _edit(args: argparse.Namespace) -> int:
 def _make_originals(folder: Path) -> dict[str, LabError]:
     """Update every notebook's metadata, and load ``course.py``. Return the errors by the name of the file."""
     from labkit.compare.course_file import load_course
-    from labkit.course.originals import make_original
+    from labkit.teaching.course.originals import make_original
 
     failures = {}
     for path in course_folder.notebooks_in(folder):
@@ -136,8 +136,8 @@ def _summarize(findings: list[tuple[str, CellFinding]], folder: Path) -> int:
 
 def _run_lessons(paths: list[Path], *, yes: bool) -> list[tuple[str, CellFinding]]:
     """Run these notebooks on temporary brokers, print the findings, and return each with its file's name."""
-    from labkit.course.review import findings_in, write_trial
     from labkit.lesson.handout import run_notebooks
+    from labkit.teaching.course.review import findings_in, write_trial
 
     all_findings = []
     with (

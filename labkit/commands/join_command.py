@@ -35,7 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Compare the fingerprint, and start JupyterLab as ``labkit start`` does, with the class's broker."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.classroom import join_class
+    from labkit.teaching.classroom import join_class
 
     found = join_class.fingerprint(args.address)
     wanted = args.fingerprint

@@ -141,7 +141,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _judge(args: argparse.Namespace) -> Judgement:
-    from labkit.judge.judge import checked_command, judge
+    from labkit.tools.judge.judge import checked_command, judge
 
     # A misspelled program is refused before RabbitMQ is downloaded and started.
     checked_command(args.program, args.arguments, dict(args.env))

@@ -18,7 +18,7 @@ from labkit.errors import ManagementError
 from labkit.setup import bootstrap
 
 if TYPE_CHECKING:
-    from labkit.watch.sampler import QueueSampler
+    from labkit.tools.diagnosis.sampler import QueueSampler
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -49,11 +49,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Watch until the time is up or the user presses Ctrl-C. Only with --strict do the findings affect the status."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.watch import report_files
-    from labkit.watch.address import management_api
-    from labkit.watch.sample_file import SAMPLE_FILE
-    from labkit.watch.sampler import QueueSampler
-    from labkit.watch.screen import LoadsScreen
+    from labkit.tools.diagnosis import report_files
+    from labkit.tools.diagnosis.address import management_api
+    from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
+    from labkit.tools.diagnosis.sampler import QueueSampler
+    from labkit.tools.diagnosis.screen import LoadsScreen
 
     with blaming_arguments():
         api = management_api(args.url, args.vhost)
@@ -101,8 +101,8 @@ def run(args: argparse.Namespace) -> int:
 
 def _save(sampler: QueueSampler, folder: Path, *, is_quiet: bool) -> None:
     from labkit.base.words import listed
-    from labkit.watch import report_files
-    from labkit.watch.sample_file import SAMPLE_FILE
+    from labkit.tools.diagnosis import report_files
+    from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
 
     paths = [*(report_files.save(sampler, folder) if sampler.samples else ()), folder / SAMPLE_FILE]
     arguments.remember_files(paths)

@@ -31,7 +31,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print the state; return 1 if an alert would be raised, else 0. The findings don't affect the status."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.watch import metrics
+    from labkit.tools.diagnosis import metrics
 
     broker = arguments.running_broker(args.url)
     broker.locate_management()

@@ -105,7 +105,7 @@ def run(args: argparse.Namespace) -> int:
     with contextlib.redirect_stdout(sys.stderr if args.json else sys.stdout):  # it says what it installs
         bootstrap.ensure_environment(args.argv)
     from labkit.plan import Plan
-    from labkit.plan.summary import summary
+    from labkit.tools.plan.summary import summary
 
     say = (lambda text: print(text, file=sys.stderr)) if args.json else bootstrap.say
     strategies = _strategies(args.strategy or ())
@@ -139,7 +139,7 @@ def run(args: argparse.Namespace) -> int:
 def _strategies(texts: Sequence[str]) -> list[Strategy | str]:
     """Parse the values of ``--strategy``, and keep "all" for ``plan`` to expand."""
     from labkit.commands.strategy_option import parse_strategies
-    from labkit.plan.strategy_plan import ALL
+    from labkit.tools.plan.strategy_plan import ALL
 
     named = parse_strategies(text for text in texts if text != ALL)
     return [*named, ALL] if ALL in texts else [*named]
@@ -164,7 +164,8 @@ def _simulate(
 
 def _print_json(result: Plan | StrategyPlan, say: Callable[[str], object]) -> None:
     """Print the rows, and ``say`` what they leave out."""
-    from labkit.plan import Plan, advice, report, strategy_tables
+    from labkit.plan import Plan
+    from labkit.tools.plan import advice, report, strategy_tables
 
     if isinstance(result, Plan):
         remarks = [caveat.text("command line") for caveat in result.workload.caveats]

@@ -98,8 +98,8 @@ def run(args: argparse.Namespace) -> int:
     also = [bootstrap.SITE_REQUIREMENTS]
     bootstrap.ensure_environment(args.argv, also=also, beside=lambda: arguments.install_rabbitmq(args.yes))
 
-    from labkit import site
-    from labkit.site.playground import site_scenarios
+    from labkit.teaching import site
+    from labkit.teaching.site.playground import site_scenarios
 
     scenarios = site_scenarios()
     arguments.create_folder(target)
@@ -146,7 +146,7 @@ def _run_and_retry(names: Sequence[str], homes: Sequence[Path | None]) -> int:
 
 def _record_openings(lessons: Sequence[str], home: Path | None) -> int:
     """Record the run at the top of each lesson's page, using the broker in ``home``. Return how many failed."""
-    from labkit.site.opening_recorder import find_opening, record_opening
+    from labkit.teaching.site.opening_recorder import find_opening, record_opening
 
     lessons = [lesson for lesson in lessons if find_opening(lesson)]
     if lessons:
@@ -165,7 +165,7 @@ def _record_scenarios(recordings: Path, home: Path | None) -> int:
     """Replace the Playground page's recordings, using the broker in ``home``. Return how many scenarios failed."""
     from labkit.brokers.private_broker import PrivateBroker
     from labkit.lab import Lab
-    from labkit.site import playground
+    from labkit.teaching.site import playground
 
     scenarios = playground.site_scenarios()
     minutes = max(1, round(len(scenarios) * SECONDS_PER_SCENARIO / 60))
@@ -189,7 +189,7 @@ def _runnable(name: str) -> Path:
     """Return the notebook to run: the lesson itself, or for an interactive notebook, a copy with an example."""
     import nbformat
 
-    from labkit import site
+    from labkit.teaching import site
 
     if name[0].isdigit():
         return lesson_folder() / name

@@ -28,7 +28,7 @@ from labkit.setup.jupyter_settings import FIRST_PORT, lesson_page
 from labkit.setup.lesson_copies import Copies
 
 if TYPE_CHECKING:
-    from labkit.classroom.voting.server import VotingServer
+    from labkit.teaching.classroom.voting.server import VotingServer
 
 # Only the playground needs Voila's server extension, which takes a fifth of the server's start.
 WITHOUT_VOILA = "--ServerApp.jpserver_extensions=voila.server_extension=False"
@@ -89,8 +89,8 @@ def run(args: argparse.Namespace) -> int:
     options = [WITHOUT_VOILA, *presentation.options(page)]
     if not args.vote:
         return serve(args, "JupyterLab", page, options)
-    from labkit.classroom.tls_proxy import interfaces_for, own_address
-    from labkit.classroom.voting.server import voting_server
+    from labkit.teaching.classroom.tls_proxy import interfaces_for, own_address
+    from labkit.teaching.classroom.voting.server import voting_server
 
     host = LOOPBACK
     if address:
@@ -180,7 +180,7 @@ def inspect_course() -> None:
     """Warn if the course in use has edits that ``labkit course`` hasn't seen. Raises UsageError if it can't be used."""
     if course := current_course():
         from labkit.compare import load_course
-        from labkit.course.originals import edited_lessons
+        from labkit.teaching.course.originals import edited_lessons
 
         supporting_files(course)
         load_course()

@@ -30,7 +30,7 @@ class Cell:
 
     ``checksum`` identifies the source that the lesson came with; it is "" for a cell that the learner added.
     ``label`` is the id that the lesson came with, repeated in the metadata for front ends that don't send ids.
-    ``adapted`` and ``wording`` say what a teacher has changed; see ``labkit.course.originals``.
+    ``adapted`` and ``wording`` say what a teacher has changed; see ``labkit.teaching.course.originals``.
     """
 
     id: str

@@ -40,8 +40,8 @@ STAMP = VENV / "labkit.json"
 LOCK = ROOT / ".labkit" / "setup.lock"
 REQUIREMENTS = "requirements.txt"
 TEST_REQUIREMENTS = "tests/requirements.txt"
-CLASS_REQUIREMENTS = "labkit/classroom/requirements.txt"
-SITE_REQUIREMENTS = "labkit/site/requirements.txt"
+CLASS_REQUIREMENTS = "labkit/teaching/classroom/requirements.txt"
+SITE_REQUIREMENTS = "labkit/teaching/site/requirements.txt"
 ROOM_NEEDED = 1_000_000_000  # bytes: .venv takes 0.4 GB, and RabbitMQ blocks publishers on a full disk
 
 

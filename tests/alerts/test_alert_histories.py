@@ -9,7 +9,7 @@ from support.alert_histories import HISTORIES, SECONDS, START, Queue, healthy, s
 from labkit.alerts import RULES, Watcher, rules_for, watcher
 from labkit.alerts.queue_activity import ActivityTracker
 from labkit.errors import UsageError
-from labkit.watch import metrics
+from labkit.tools.diagnosis import metrics
 
 
 def raised(monkeypatch, rules=RULES, **histories):

@@ -10,9 +10,9 @@ import pytest
 from labkit.base import processes
 from labkit.bench import curves
 from labkit.commands import jupyter_servers
-from labkit.judge import working_process
 from labkit.lesson import notebook_paths
 from labkit.tap import names
+from labkit.tools.judge import working_process
 
 
 @pytest.fixture(params=[SystemError, OSError])

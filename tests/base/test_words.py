@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from support.terminal import ROOT
 
 from labkit.base import words
-from labkit.watch.sample_file import SampleFile
+from labkit.tools.diagnosis.sample_file import SampleFile
 
 UNITS = {"ms": 0.001, "s": 1, "min": 60, "h": 3600, "days": 86_400}
 

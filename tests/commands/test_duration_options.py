@@ -9,8 +9,8 @@ from labkit import Strategy
 from labkit.commands import judge_command, loads_command, metrics_command, worker_command
 from labkit.commands.fault_option import parse_faults, parse_latency
 from labkit.errors import UsageError
-from labkit.plan.target import Target
 from labkit.playground.form import FaultRow
+from labkit.tools.plan.target import Target
 
 pytestmark = pytest.mark.quick
 

@@ -11,7 +11,7 @@ from support.waiting import until
 from labkit import tasks
 from labkit.commands import arguments, cli
 from labkit.lab import Lab
-from labkit.watch import metrics, metrics_findings
+from labkit.tools.diagnosis import metrics, metrics_findings
 
 
 def test_it_shows_queues_workers_and_counters_and_the_number_of_alerts(broker, monkeypatch, capsys):

@@ -22,8 +22,8 @@ from support.lessons import (
     number_of,
 )
 
-from labkit.course.originals import as_original
 from labkit.lesson.lesson_file import HEADING, OUTCOME, find_lesson
+from labkit.teaching.course.originals import as_original
 
 MOST_LINES, WIDEST = 16, 88  # lines of a code cell, and characters of a line: it has to fit on a projector
 MOST_LINES_FOLDED = 40  # of a cell that is not shown

@@ -10,9 +10,9 @@ from support.lecture import quick_lecture
 from support.lesson_checks import check_cells
 from support.lessons import FOLDER, LECTURE
 
-from labkit.course.new_course import create_course
-from labkit.course.originals import as_original
 from labkit.lesson.predictions import OUTCOME_KEY
+from labkit.teaching.course.new_course import create_course
+from labkit.teaching.course.originals import as_original
 
 pytestmark = pytest.mark.timeout(600)
 

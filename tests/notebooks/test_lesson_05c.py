@@ -19,11 +19,11 @@ from support.waiting import until
 from labkit import management
 from labkit.brokers import node_config
 from labkit.brokers.private_broker import PrivateBroker
-from labkit.classroom import accounts
-from labkit.classroom.hub import environment
-from labkit.classroom.roster import Roster
 from labkit.errors import LabError
 from labkit.exercises.lesson_05c import unfair_seconds
+from labkit.teaching.classroom import accounts
+from labkit.teaching.classroom.hub import environment
+from labkit.teaching.classroom.roster import Roster
 
 CELLS = {cell.id: cell.source for cell in nbformat.read(BUILD_LESSON, as_version=4).cells}
 PARTS = [source for source in CELLS.values() if source.startswith("# Part")]

@@ -19,9 +19,9 @@ from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
 from labkit.compat.lesson_10 import _raise_closures_once
-from labkit.course.originals import as_original, experiment_digest
 from labkit.exercises import lesson_10
 from labkit.lesson.lesson_file import HEADING, lesson_in
+from labkit.teaching.course.originals import as_original, experiment_digest
 
 
 def is_run_elsewhere(commit, lesson):

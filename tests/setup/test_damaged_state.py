@@ -7,10 +7,10 @@ from support.stub_node import stub_node
 
 from labkit.brokers import node_config
 from labkit.brokers.ports import ports_at
-from labkit.classroom.results import Results
-from labkit.classroom.roster import Roster
 from labkit.commands import arguments, broker_use
 from labkit.errors import SetupError
+from labkit.teaching.classroom.results import Results
+from labkit.teaching.classroom.roster import Roster
 
 DAMAGED = [b"", b'{"pid": 1', b"\x00\xff", b"[1]"]
 

@@ -92,7 +92,7 @@ def project(repository, ci_recipe, tmp_path_factory):
     """A project with the small package. Each test installs more than the one before."""
     project = Project(tmp_path_factory.mktemp("elsewhere"), repository)
     project.type(ci_recipe[0])
-    shutil.copy(ROOT / "tests" / "judge" / "workers" / "main_thread.py", project.folder / "worker.py")
+    shutil.copy(ROOT / "tests" / "tools" / "judge" / "workers" / "main_thread.py", project.folder / "worker.py")
     return project
 
 

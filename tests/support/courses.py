@@ -2,8 +2,8 @@
 
 import nbformat
 
-from labkit.course.new_course import create_course
 from labkit.setup.course_folder import COURSE_VARIABLE
+from labkit.teaching.course.new_course import create_course
 
 
 def course_in_use(parent, monkeypatch):

@@ -1,4 +1,4 @@
-"""Replay a recording of a real management API (tests/watch/record_responses.py), with its paging and its filters."""
+"""Replay a recording of a real management API (tests/tools/diagnosis/record_responses.py), with its paging and its filters."""
 
 import functools
 import json
@@ -8,10 +8,10 @@ from pathlib import Path
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from labkit.management import Management
-from labkit.watch.sampler import QueueSampler
+from labkit.tools.diagnosis.sampler import QueueSampler
 from support.servers import Server, saying
 
-RESPONSES = Path(__file__).parents[1] / "watch" / "responses"
+RESPONSES = Path(__file__).parents[1] / "tools" / "diagnosis" / "responses"
 VERSIONS = ("3.13", "4.2", "4.3")
 NAMES = ["=cmd()", "<b>bold</b>", "two\nlines\x1b[2J"]  # of workers
 NOT_FOUND = (404, {"error": "Object Not Found", "reason": "Not Found"})

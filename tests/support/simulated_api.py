@@ -5,9 +5,9 @@ from dataclasses import dataclass, field
 
 from labkit.management import Channel, Connection, Consumer, Queue
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.watch.queue_watch import QueueWatch
-from labkit.watch.reports import ConsumingChannel, QueueReport
-from labkit.watch.sampler import SLOW_INTERVAL
+from labkit.tools.diagnosis.queue_watch import QueueWatch
+from labkit.tools.diagnosis.reports import ConsumingChannel, QueueReport
+from labkit.tools.diagnosis.sampler import SLOW_INTERVAL
 
 TICK = 0.1  # seconds
 STATISTICS_TICKS = 50

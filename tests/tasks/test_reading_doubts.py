@@ -7,7 +7,7 @@ import pytest
 
 from labkit import tasks
 from labkit.errors import UsageError
-from labkit.plan.report import recorded_waits
+from labkit.tools.plan.report import recorded_waits
 
 HEADER = "started_at,finished_at,job,status"
 ROWS = [f"2026-05-04 {hour}:00:00,2026-05-04 {hour}:02:00,job{hour},ok" for hour in range(10, 18)]

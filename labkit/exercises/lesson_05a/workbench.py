@@ -21,10 +21,6 @@ from labkit.exercises.lesson_05a.specification import QUEUE, RETRY_WITHIN, Calcu
 from labkit.exercises.lesson_05a.stand_in_store import WORKER_VARIABLE
 from labkit.exercises.lesson_05a.store_control import StoreControl
 from labkit.exercises.shared.exercise import CheckError
-from labkit.judge.program_arguments import WorkerCommand
-from labkit.judge.sample_tasks import SampleTask
-from labkit.judge.tapped_program import TappedProgram
-from labkit.judge.task_log import TaskLog, TriedTask
 from labkit.lab import Lab
 from labkit.programs import program_lookup
 from labkit.programs.diagnosis import ProbedScript, with_advice
@@ -32,6 +28,10 @@ from labkit.programs.tracebacks import last_traceback
 from labkit.tap import amqp_events
 from labkit.tap.amqp_frames import OTHER_PROTOCOL
 from labkit.tap.trial import publish
+from labkit.tools.judge.program_arguments import WorkerCommand
+from labkit.tools.judge.sample_tasks import SampleTask
+from labkit.tools.judge.tapped_program import TappedProgram
+from labkit.tools.judge.task_log import TaskLog, TriedTask
 
 START_TIMEOUT = 15.0  # seconds for Python to start and connect, on a busy computer
 PATIENCE = RETRY_WITHIN + 1.5  # seconds without progress after which a program is stuck

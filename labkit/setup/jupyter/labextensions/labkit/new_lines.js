@@ -1,4 +1,4 @@
-// Highlight the lines that a lesson marks as new. labkit/site/programs.py does the same for the website.
+// Highlight the lines that a lesson marks as new. labkit/teaching/site/programs.py does the same for the website.
 import { currentLesson } from "./lessons.js";
 
 // The tint is translucent, so it suits both themes and a selection shows through it.

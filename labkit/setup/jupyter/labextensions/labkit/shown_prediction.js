@@ -34,7 +34,7 @@ function isOnScreen(node) {
 
 /**
  * Return the question's `cell`, the element of the `answer` if there is one, and a `slide` as in
- * labkit/classroom/voting/room.py, for the slide with these cells.
+ * labkit/teaching/classroom/voting/room.py, for the slide with these cells.
  * Return null unless it's one of the slides from a question to its outcome.
  */
 export function shownPrediction(notebook, shownCells) {

@@ -14,7 +14,7 @@ export const hasVoting = Boolean(config.labkitVotingPath);
 // Requests go out one at a time, so that the server sees the slides in the order in which they were shown.
 let requests = Promise.resolve();
 
-/** Return the server's state (see labkit/classroom/voting/slide_panel.py), or null if it can't be reached. */
+/** Return the server's state (see labkit/teaching/classroom/voting/slide_panel.py), or null if it can't be reached. */
 function post(message) {
   const headers = { Authorization: `token ${config.token}`, "Content-Type": "application/json" };
   return fetch(config.labkitVotingPath, { method: "POST", headers, body: JSON.stringify(message) })

@@ -1,0 +1,250 @@
+"""Check a plan on the real broker: real workers do a busy part of the workload, sped up."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import overload
+
+import numpy as np
+
+from labkit.base import checks
+from labkit.base.words import duration, plural
+from labkit.compare.model.dispatch import dispatch
+from labkit.compare.model.topology import ModelTopology
+from labkit.compare.turns import check_room
+from labkit.errors import UsageError
+from labkit.lab import Lab
+from labkit.ledger import Kind
+from labkit.ledger.events import Span
+from labkit.results.run import Run
+from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
+from labkit.tools.plan.plan import Plan
+from labkit.tools.plan.strategy_check import StrategyCheck, check_strategies
+from labkit.tools.plan.strategy_plan import StrategyPlan
+from labkit.tools.plan.worker_counts import up_to
+
+MIN_TASK_TIME = 0.02  # seconds of a sped-up task; for shorter ones the broker's own time matters
+SHORTER_SHARE = 0.05  # of the tasks that may be shorter than that
+PREFETCH_SECONDS = 15.0  # that the check of a prefetch count takes by default
+STRATEGY_SECONDS = 30.0  # the same for the race of two strategies
+MAX_WORKERS = 50  # threads in this process
+MAX_LONGER = 0.5  # the share by which tasks may take longer than planned: beyond that the run says nothing
+NOTICEABLY_LONGER = 0.1  # from here on it is mentioned
+QUEUE = "plan"
+
+
+@dataclass(frozen=True)
+class Checked:
+    """The waiting times that ``check`` measured on a real broker, next to the model's.
+
+    Times are in seconds, scaled back to the workload's original speed. On a busy computer, tasks take longer than
+    planned and are published late. The model is therefore given the timings from this very run, so that only the
+    dispatch is compared.
+
+    Attributes:
+        workers: The number of workers.
+        prefetch: The prefetch count, or None for no limit.
+        tasks: The number of tasks that were replayed.
+        all_tasks: The number of tasks in the whole workload.
+        speed_up: How many times as fast as the recording the replay ran.
+        longer: How much longer the tasks took than planned, where 0.6 means 60%.
+        all_95: The plan's 95th-percentile wait for the whole workload. Most tasks wait less than the replayed ones.
+        planned_median: The model's median wait for the replayed tasks, had they run exactly as planned.
+        planned_95: The corresponding 95th percentile.
+        model_median: The model's median wait for the replayed tasks, as they actually ran.
+        model_95: The corresponding 95th percentile.
+        broker_median: The median wait that was measured on the broker.
+        broker_95: The corresponding 95th percentile.
+        knows_waits: False if these times are only delays on top of an unknown wait.
+    """
+
+    workers: int
+    prefetch: int | None
+    tasks: int
+    # The defaults are for programs from an earlier release, which had no ``all_tasks`` and ``all_95``.
+    all_tasks: int = 0
+    speed_up: float = 0.0
+    longer: float = 0.0
+    all_95: float = 0.0
+    planned_median: float = 0.0
+    planned_95: float = 0.0
+    model_median: float = 0.0
+    model_95: float = 0.0
+    broker_median: float = 0.0
+    broker_95: float = 0.0
+    knows_waits: bool = True
+
+    @property
+    def shown(self) -> bool:
+        """False if the check is inconclusive because the computer was too busy."""
+        return self.longer <= MAX_LONGER
+
+    def __str__(self) -> str:
+        slowdown = f"this computer is busy, so the tasks took {self.longer * 100:.0f}% longer than planned"
+        if not self.shown:
+            return f"The check is inconclusive: {slowdown}. Try again when the load is lower."
+        is_part = self.tasks < self.all_tasks
+        if is_part:
+            replayed = f"the busiest part ({self.tasks:,} of {self.all_tasks:,} tasks)"
+        else:
+            replayed = f"the whole workload ({plural(self.tasks, 'task')})"
+        sentences = [f"Replayed {replayed} on your broker at {self.speed_up:.3g}× speed."]
+        if not self.knows_waits:
+            sentences.append(
+                f"95% of the tasks started at most {duration(self.broker_95)} later than in the file, and the model"
+                f" predicts {duration(self.model_95)}. The real waiting times are unknown."
+            )
+            return " ".join(sentences)
+        sentences.append(
+            f"Scaled back to real time, the median wait was {duration(self.broker_median)} and the 95th percentile"
+            f" was {duration(self.broker_95)}. For the same run, the model predicts {duration(self.model_median)}"
+            f" and {duration(self.model_95)}."
+        )
+        if self.longer > NOTICEABLY_LONGER:
+            planned = f"{duration(self.planned_median)} and {duration(self.planned_95)}"
+            sentences.append(
+                f"Note that {slowdown}. Without that slowdown, the model would predict {planned}."
+            )
+        if is_part:
+            sentences.append(f"Across the whole workload, the 95th percentile is {duration(self.all_95)}.")
+        return " ".join(sentences)
+
+
+@overload
+def check(plan: Plan, lab: Lab, *, seconds: float | None = None) -> Checked: ...
+
+
+@overload
+def check(plan: StrategyPlan, lab: Lab, *, seconds: float | None = None) -> StrategyCheck: ...
+
+
+def check(plan: Plan | StrategyPlan, lab: Lab, *, seconds: float | None = None) -> Checked | StrategyCheck:
+    """Verify a plan on a real broker, by replaying the busiest part of the workload with the best setting.
+
+    For a plan of strategies, the best two race on that part, and the result is a ``StrategyCheck``.
+
+    Args:
+        plan: The result of ``plan``.
+        lab: The ``Lab`` to run the workers in. For a plan of prefetch counts, its experiment is ended first.
+        seconds: Roughly how long the replay should take. The tasks are sped up to fit. The default is 15, or 30
+            for a plan of strategies.
+
+    Returns:
+        The measured waiting times and the model's. Print the result to get a summary.
+
+    Raises:
+        UsageError: If the best prefetch setting has more than 50 workers, which is too many for one process.
+    """
+    if seconds is not None:
+        checks.number("seconds", seconds, above=0)
+    if isinstance(plan, StrategyPlan):
+        return check_strategies(plan, lab, seconds or STRATEGY_SECONDS)
+    return _check_prefetch(plan, lab, seconds or PREFETCH_SECONDS)
+
+
+def _check_prefetch(plan: Plan, lab: Lab, seconds: float) -> Checked:
+    best = plan.best
+    if best.workers > MAX_WORKERS:
+        raise UsageError(
+            f"{best.workers:,} workers are too many to run on this machine.",
+            do=f"Check a plan with at most {MAX_WORKERS} workers instead. It uses the same model.",
+        )
+    part, speeds = busiest_part(plan, seconds), plan.speeds_of(best.workers)
+    lab.begin()  # no worker of an earlier experiment may take part
+    check_room(best.workers)
+    queue = lab.queue(QUEUE, type="classic")
+    workers = lab.workers(best.workers, queue, speed=speeds, prefetch=best.prefetch, loads=False)
+    lab.publish(queue, list(part.tasks(lab.seconds_per_dot)), confirms=False, wait=False)
+    run = lab.finish(name="plan", timeout=60 + 4 * seconds)
+    arrivals, took, ways = as_measured(run, {one.name: one.speed for one in workers})
+    topology = ModelTopology.one_queue(speeds, best.prefetch)
+    planned = dispatch(topology, part.arrivals, part.seconds, latency=0.0).started - part.arrivals
+    # A message can't overtake an earlier one.
+    delivered = np.maximum.accumulate(arrivals + ways)
+    model = dispatch(topology, delivered, took, latency=0.0).started - arrivals
+    planned_median, planned_95 = _median_and_95(np.maximum(planned, 0.0) * part.speed_up)
+    model_median, model_95 = _median_and_95(model * part.speed_up)
+    broker_median, broker_95 = _median_and_95(np.array(waited(run)) * part.speed_up)
+    return Checked(
+        workers=best.workers,
+        prefetch=best.prefetch,
+        tasks=len(part),
+        all_tasks=len(plan.workload),
+        speed_up=part.speed_up,
+        longer=float(took.sum() / part.seconds.sum()) - 1,
+        all_95=best.waited_95,
+        planned_median=planned_median,
+        planned_95=planned_95,
+        model_median=model_median,
+        model_95=model_95,
+        broker_median=broker_median,
+        broker_95=broker_95,
+        knows_waits=plan.knows_waits,
+    )
+
+
+def _median_and_95(waits: Seconds) -> tuple[float, float]:
+    return float(np.median(waits)), up_to(waits)
+
+
+def busiest_part(plan: Plan, seconds: float) -> RecordedWorkload:
+    """Return the part with the longest waiting time, from a moment at which all workers are idle.
+
+    It is sped up to take ``seconds``, as far as tasks stay longer than ``MIN_TASK_TIME``; a part that is too long even
+    then is cut.
+    """
+    work, best = plan.workload, plan.best
+    replayed = plan.replay(best.workers, best.prefetch)
+    longest = int(np.argmax(replayed.started - work.arrivals))
+    done = np.maximum.accumulate(replayed.finished)  # when all tasks up to each are done
+    # Tasks that arrive when all workers are idle
+    idle = np.flatnonzero(np.concatenate([[True], done[:-1] <= work.arrivals[1:]]))
+    first = int(idle[idle <= longest][-1])
+    last = int(min([*idle[idle > longest][:1], len(work)]))
+    part = work.between(first, last)
+    short = float(np.quantile(part.seconds, SHORTER_SHARE))
+    fastest = max(short / MIN_TASK_TIME, 1e-6) if short else math.inf
+    took = float(done[last - 1] - work.arrivals[first])
+    speed_up = min(fastest, max(1.0, took / seconds))
+    keep = int(np.searchsorted(replayed.started[first:last] - work.arrivals[first], seconds * speed_up))
+    return part.between(0, max(keep, 1)).faster(speed_up)
+
+
+def waited(run: Run) -> list[float]:
+    """Return how long each task in a run waited between being published and being started, in seconds."""
+    published, started = _published(run), dict[str, float]()
+    for span in run.ledger.spans():
+        started.setdefault(span.task_id, span.started)
+    return [max(0.0, at - published[task]) for task, at in started.items()]
+
+
+def as_measured(run: Run, speeds: Mapping[str, float]) -> tuple[Seconds, Seconds, Seconds]:
+    """Return when each task was published, how long it kept a worker of speed 1 busy, and its message's way in seconds.
+
+    ``speeds`` has the speed of each worker by its name. A worker whose next task waits already is busy until that
+    begins: before, its acknowledgement has to reach the broker, and the next delivery the worker. A message's way is
+    the time between its publishing and the start of the work if its worker is idle; for the others the median.
+    """
+    published = _published(run)
+    by_worker: defaultdict[str, list[Span]] = defaultdict(list)
+    for span in run.ledger.spans():
+        by_worker[span.worker].append(span)
+    tasks = []
+    for worker, spans in by_worker.items():
+        idle_since = 0.0
+        for span, following in zip(spans, [*spans[1:], None], strict=True):
+            at = published[span.task_id]
+            way = span.started - at if idle_since <= at else np.nan
+            waits = following is not None and published[following.task_id] < span.ended
+            free = following.started if following is not None and waits else span.ended
+            tasks.append((at, (free - span.started) * speeds[worker], way))
+            idle_since = span.ended
+    arrivals, seconds, ways = np.array(sorted(tasks)).T
+    return arrivals, seconds, np.where(np.isnan(ways), np.nanmedian(ways), ways)
+
+
+def _published(run: Run) -> dict[str, float]:
+    return {event.task_id: event.time for event in run.ledger.events({Kind.PUBLISHED}) if event.task_id}
