@@ -8,7 +8,7 @@ from support.manual import page
 from support.terminal import ROOT
 
 from labkit import Strategy, tasks
-from labkit.charts.timeline_styles import STYLES
+from labkit.charts.timelines.timeline_styles import STYLES
 from labkit.compare import turns
 from labkit.results import measures
 

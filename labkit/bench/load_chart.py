@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from matplotlib.figure import Figure
 
 from labkit import charts
-from labkit.charts.chart import DPI, MAX_HEIGHT, WIDTH
+from labkit.charts.drawing.chart import DPI, MAX_HEIGHT, WIDTH
 from labkit.loads import Load, Loads, Sample, total
 from labkit.loads.samples import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE

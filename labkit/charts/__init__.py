@@ -13,44 +13,44 @@ from typing import TYPE_CHECKING
 from labkit.base.lazy import lazy_attributes
 
 if TYPE_CHECKING:
-    from labkit.charts.amounts_chart import amounts
-    from labkit.charts.backlog_chart import backlog
-    from labkit.charts.chart import Chart, to_bytes
-    from labkit.charts.comparison_chart import comparison
-    from labkit.charts.comparison_set import comparison_charts
-    from labkit.charts.curves_chart import curves
-    from labkit.charts.detection_chart import detection
-    from labkit.charts.effects_chart import effects
-    from labkit.charts.failover_chart import failover
-    from labkit.charts.limits_chart import limits
-    from labkit.charts.loads_chart import loads
-    from labkit.charts.plan_chart import plan
-    from labkit.charts.survival_chart import survival
-    from labkit.charts.sweep_chart import sweep
-    from labkit.charts.timeline_chart import timeline
-    from labkit.charts.waits_chart import waits
+    from labkit.charts.backlogs.backlog_chart import backlog
+    from labkit.charts.comparisons.comparison_chart import comparison
+    from labkit.charts.comparisons.comparison_set import comparison_charts
+    from labkit.charts.drawing.chart import Chart, to_bytes
+    from labkit.charts.plans.plan_chart import plan
+    from labkit.charts.single_lessons.amounts_chart import amounts
+    from labkit.charts.single_lessons.detection_chart import detection
+    from labkit.charts.single_lessons.effects_chart import effects
+    from labkit.charts.single_lessons.failover_chart import failover
+    from labkit.charts.single_lessons.limits_chart import limits
+    from labkit.charts.single_lessons.survival_chart import survival
+    from labkit.charts.single_lessons.sweep_chart import sweep
+    from labkit.charts.studies.curves_chart import curves
+    from labkit.charts.timelines.timeline_chart import timeline
+    from labkit.charts.waiting_times.waits_chart import waits
+    from labkit.charts.worker_loads.loads_chart import loads
 else:
     # Each chart is imported on first use, and matplotlib with the first one.
     __getattr__ = lazy_attributes(
         __name__,
         {
-            "Chart": "labkit.charts.chart:Chart",
-            "amounts": "labkit.charts.amounts_chart:amounts",
-            "backlog": "labkit.charts.backlog_chart:backlog",
-            "comparison": "labkit.charts.comparison_chart:comparison",
-            "comparison_charts": "labkit.charts.comparison_set:comparison_charts",
-            "curves": "labkit.charts.curves_chart:curves",
-            "detection": "labkit.charts.detection_chart:detection",
-            "effects": "labkit.charts.effects_chart:effects",
-            "failover": "labkit.charts.failover_chart:failover",
-            "limits": "labkit.charts.limits_chart:limits",
-            "loads": "labkit.charts.loads_chart:loads",
-            "plan": "labkit.charts.plan_chart:plan",
-            "survival": "labkit.charts.survival_chart:survival",
-            "sweep": "labkit.charts.sweep_chart:sweep",
-            "timeline": "labkit.charts.timeline_chart:timeline",
-            "to_bytes": "labkit.charts.chart:to_bytes",
-            "waits": "labkit.charts.waits_chart:waits",
+            "Chart": "labkit.charts.drawing.chart:Chart",
+            "amounts": "labkit.charts.single_lessons.amounts_chart:amounts",
+            "backlog": "labkit.charts.backlogs.backlog_chart:backlog",
+            "comparison": "labkit.charts.comparisons.comparison_chart:comparison",
+            "comparison_charts": "labkit.charts.comparisons.comparison_set:comparison_charts",
+            "curves": "labkit.charts.studies.curves_chart:curves",
+            "detection": "labkit.charts.single_lessons.detection_chart:detection",
+            "effects": "labkit.charts.single_lessons.effects_chart:effects",
+            "failover": "labkit.charts.single_lessons.failover_chart:failover",
+            "limits": "labkit.charts.single_lessons.limits_chart:limits",
+            "loads": "labkit.charts.worker_loads.loads_chart:loads",
+            "plan": "labkit.charts.plans.plan_chart:plan",
+            "survival": "labkit.charts.single_lessons.survival_chart:survival",
+            "sweep": "labkit.charts.single_lessons.sweep_chart:sweep",
+            "timeline": "labkit.charts.timelines.timeline_chart:timeline",
+            "to_bytes": "labkit.charts.drawing.chart:to_bytes",
+            "waits": "labkit.charts.waiting_times.waits_chart:waits",
         },
     )
 

@@ -11,9 +11,9 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Rectangle
 from matplotlib.text import Text
 
-from labkit.charts.chart import Chart, Style
-from labkit.charts.colours import GREY, INK
-from labkit.charts.text_metrics import FONT, LARGE, NORMAL, SMALL, width_of
+from labkit.charts.drawing.chart import Chart, Style
+from labkit.charts.drawing.colours import GREY, INK
+from labkit.charts.drawing.text_metrics import FONT, LARGE, NORMAL, SMALL, width_of
 from labkit.compat.aliases import adds_to, replaces
 
 MARGIN = 0.22  # inches around everything

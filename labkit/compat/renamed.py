@@ -1,8 +1,8 @@
 """Everything that has been renamed since a release. In each table, the old name comes first."""
 
 MODULES = {
-    "labkit.charts.comparison_loads": "labkit.charts.comparison_totals",
-    "labkit.charts.loads_lanes": "labkit.charts.loads_panel",
+    "labkit.charts.comparison_loads": "labkit.charts.worker_loads.comparison_totals",
+    "labkit.charts.loads_lanes": "labkit.charts.worker_loads.loads_panel",
     "labkit.charts.watch_chart": "labkit.tools.diagnosis.chart",
     "labkit.checks": "labkit.base.checks",
     "labkit.classroom": "labkit.teaching.classroom",
@@ -113,7 +113,29 @@ MODULES = {
 FORMER_PACKAGES = {"labkit.judge": "labkit.tools.judge", "labkit.plan": "labkit.tools.plan"}
 
 # Subfolders, each with the modules that used to be next to it.
-SUBFOLDERS: dict[str, str] = {}
+SUBFOLDERS = {
+    "labkit.charts.backlogs": "backlog_chart backlog_lines backlog_overlay",
+    "labkit.charts.comparisons": "comparison_chart comparison_columns comparison_set",
+    "labkit.charts.drawing": (
+        "caller_axes caption chart chart_input colours comparison_frame line_labels look strategy_lines"
+        " target text_metrics time_scale trouble_text"
+    ),
+    "labkit.charts.plans": "plan_chart strategy_plan_chart",
+    "labkit.charts.single_lessons": (
+        "amounts_chart detection_chart effects_chart failover_chart limits_chart survival_chart sweep_chart"
+    ),
+    "labkit.charts.studies": "curves_chart",
+    "labkit.charts.timelines": (
+        "comparison_timeline team_marks timeline_chart timeline_findings timeline_ink timeline_key"
+        " timeline_labels timeline_layout timeline_rows timeline_styles timeline_text"
+    ),
+    "labkit.charts.waiting_times": "waits_chart waits_text",
+    "labkit.charts.worker_loads": (
+        "comparison_totals loads_areas loads_chart loads_content loads_contrast loads_figure loads_findings"
+        " loads_heatmap loads_marks loads_panel loads_peaks loads_run loads_scale loads_team loads_text"
+        " loads_totals worker_totals worker_totals_bars"
+    ),
+}
 
 # Names in a module. The target is another name in that module, "module:name", or "module:" for a whole module.
 NAMES = {
@@ -122,7 +144,9 @@ NAMES = {
     "labkit.base.machine_load": {"Sample": "MachineSample"},
     "labkit.bench.costs": {"Hands": "Workers", "Way": "Setting"},
     "labkit.brokers": {"Say": "ProgressCallback"},
-    "labkit.charts.comparison_totals": {"comparison_loads": "labkit.charts.loads_chart:loads"},
+    "labkit.charts.worker_loads.comparison_totals": {
+        "comparison_loads": "labkit.charts.worker_loads.loads_chart:loads"
+    },
     "labkit.clients": {"Program": "labkit.programs.program:Program"},
     "labkit.compare.compare": {"HasLanes": "Lab", "HasWorkers": "labkit.compat.runner:HasWorkers"},
     "labkit.compare.model.topology": {"Topology": "ModelTopology"},
@@ -390,11 +414,11 @@ ARGUMENTS = {
     "labkit.brokers.local_broker:LocalBroker.stop": {"say": "on_progress"},
     "labkit.brokers.private_broker:PrivateBroker.delete": {"say": "on_progress"},
     "labkit.brokers.remote_broker:RemoteBroker.start": {"say": "on_progress"},
-    "labkit.charts.chart:Chart.__init__": {"text": "sentence"},
-    "labkit.charts.chart:Chart.key": {"looks": "entries", "styles": "entries"},
-    "labkit.charts.effects_chart:effects": {"found": "counts"},
-    "labkit.charts.plan_chart:plan": {"made": "result"},
-    "labkit.charts.survival_chart:survival": {"matrices": "matrix"},
+    "labkit.charts.drawing.chart:Chart.__init__": {"text": "sentence"},
+    "labkit.charts.drawing.chart:Chart.key": {"looks": "entries", "styles": "entries"},
+    "labkit.charts.single_lessons.effects_chart:effects": {"found": "counts"},
+    "labkit.charts.plans.plan_chart:plan": {"made": "result"},
+    "labkit.charts.single_lessons.survival_chart:survival": {"matrices": "matrix"},
     "labkit.programs.program:Program.close": {"grace": "timeout"},
     "labkit.programs.program:Program.last_lines": {"most": "count"},
     "labkit.compare.compare:compare": {"say": "on_progress"},
@@ -438,7 +462,7 @@ ARGUMENTS = {
 
 # Modules that need more than a new name, each with the module that restores what it has lost.
 EXTENSIONS = {
-    "labkit.charts.chart": "labkit.compat.charts",
+    "labkit.charts.drawing.chart": "labkit.compat.charts",
     "labkit.commands.playground_command": "labkit.compat.options",
     "labkit.commands.tap_command": "labkit.compat.options",
     "labkit.compare.compare": "labkit.compat.runner",

@@ -32,7 +32,7 @@ _UNDELIVERED = _FINAL | {
     Outcome.UNPUBLISHED: "never published",
 }
 
-# These follow labkit.charts.colours, which can't be imported without matplotlib.
+# These follow labkit.charts.drawing.colours, which can't be imported without matplotlib.
 _GREEN = "#009E73"
 _VIOLET = "#5C5FC4"  # the lighter shade, which is visible in both themes
 _PURPLE = "#CC79AD"

@@ -23,11 +23,11 @@ from support.counting import steps
 
 from labkit import charts
 from labkit.alerts import Detection
-from labkit.charts import colours
-from labkit.charts import text_metrics as letters
-from labkit.charts.loads_totals import STYLES as LOADS
-from labkit.charts.timeline_rows import merge_neighbours
-from labkit.charts.timeline_styles import STYLES as SPANS
+from labkit.charts.drawing import colours
+from labkit.charts.drawing import text_metrics as letters
+from labkit.charts.timelines.timeline_rows import merge_neighbours
+from labkit.charts.timelines.timeline_styles import STYLES as SPANS
+from labkit.charts.worker_loads.loads_totals import STYLES as LOADS
 from labkit.errors import UsageError
 from labkit.lab.survival import KILL
 from labkit.ledger import Kind, Ledger

@@ -8,8 +8,8 @@ import pytest
 from support.waiting import until
 
 from labkit import charts
-from labkit.charts import timeline_text
-from labkit.charts.chart_input import chart_inputs
+from labkit.charts.drawing.chart_input import chart_inputs
+from labkit.charts.timelines import timeline_text
 from labkit.ledger import Outcome
 
 COST = 0.1  # seconds of a task

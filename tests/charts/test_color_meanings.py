@@ -8,10 +8,13 @@ from matplotlib.colors import to_hex
 from support.color_vision import contrast, distance, hue_difference, worst_distance
 
 from labkit import Strategy, charts, tasks
-from labkit.charts import colours, comparison_columns, comparison_timeline, effects_chart, survival_chart
-from labkit.charts.chart import Style
-from labkit.charts.strategy_lines import USUAL_COLORS, line_styles, run_colors
-from labkit.charts.timeline_styles import STYLES
+from labkit.charts.comparisons import comparison_columns
+from labkit.charts.drawing import colours
+from labkit.charts.drawing.chart import Style
+from labkit.charts.drawing.strategy_lines import USUAL_COLORS, line_styles, run_colors
+from labkit.charts.single_lessons import effects_chart, survival_chart
+from labkit.charts.timelines import comparison_timeline
+from labkit.charts.timelines.timeline_styles import STYLES
 from labkit.compare import catalog, simulate, study
 from labkit.compare.strategy import STRATEGIES
 from labkit.compare.studies.design import MAX_STRATEGIES

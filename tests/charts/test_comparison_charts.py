@@ -12,8 +12,8 @@ from support.load_picture import axes_share
 from support.simulated_runs import simulated, took, workload
 
 from labkit import charts
-from labkit.charts import comparison_timeline
-from labkit.charts.colours import SERIES, VERMILLION
+from labkit.charts.drawing.colours import SERIES, VERMILLION
+from labkit.charts.timelines import comparison_timeline
 from labkit.compare.saving import file_names, save
 from labkit.errors import UsageError
 from labkit.ledger import Kind

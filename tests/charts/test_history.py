@@ -5,8 +5,8 @@ from support import tapped_runs
 from support.chart_text import words
 
 from labkit.charts import backlog, comparison, timeline
-from labkit.charts.chart_input import chart_inputs
-from labkit.charts.timeline_text import sentence, title
+from labkit.charts.drawing.chart_input import chart_inputs
+from labkit.charts.timelines.timeline_text import sentence, title
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Loads, Sample
 from labkit.results.run import Run

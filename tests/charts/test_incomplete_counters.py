@@ -8,8 +8,8 @@ from support.simulated_runs import simulated, workload
 from support.totals_picture import bar_heights
 
 from labkit import charts
-from labkit.charts.comparison_totals import draw_totals
-from labkit.charts.target import Target
+from labkit.charts.drawing.target import Target
+from labkit.charts.worker_loads.comparison_totals import draw_totals
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads
 from labkit.results.comparison import Comparison, Result

@@ -15,8 +15,8 @@ from support import sampled_runs, simulated_runs
 from support.chart_text import words, written
 
 from labkit import charts
-from labkit.charts.colours import GREY, INK
-from labkit.charts.text_metrics import width_of, wrap
+from labkit.charts.drawing.colours import GREY, INK
+from labkit.charts.drawing.text_metrics import width_of, wrap
 from labkit.compare import study
 from labkit.errors import UsageError
 from labkit.loads import Loads
@@ -200,7 +200,7 @@ def test_show_hands_the_chart_to_pyplot_and_leaves_it_as_it_was(monkeypatch):
 
 def test_show_displays_a_chart_once_in_a_notebook(monkeypatch):
     shown = []
-    monkeypatch.setattr("labkit.charts.chart.in_notebook", lambda: True)
+    monkeypatch.setattr("labkit.charts.drawing.chart.in_notebook", lambda: True)
     monkeypatch.setattr("IPython.display.display", shown.append)
     chart = ALL["empty"]()
     assert chart.show() is None

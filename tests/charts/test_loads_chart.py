@@ -19,7 +19,7 @@ from support.sampled_runs import (
 )
 
 from labkit import charts
-from labkit.charts.loads_marks import BRIEF, NO_DATA
+from labkit.charts.worker_loads.loads_marks import BRIEF, NO_DATA
 from labkit.ledger.notices import NoticeKind
 from labkit.loads import Load, Loads, Sample
 from labkit.loads.loads import Depth

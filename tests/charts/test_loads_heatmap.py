@@ -18,12 +18,13 @@ from support.sampled_runs import GONE, SILENT, crowd, no_limit, prefetch_one, sa
 from support.simulated_runs import simulated, workload
 
 from labkit import charts
-from labkit.charts import colours, loads_contrast
-from labkit.charts.comparison_frame import inputs_of
-from labkit.charts.loads_figure import RULE_LABEL
-from labkit.charts.loads_marks import REALLY_HELD, RUN_ENDED
-from labkit.charts.loads_run import RunLoads
-from labkit.charts.strategy_lines import run_colors
+from labkit.charts.drawing import colours
+from labkit.charts.drawing.comparison_frame import inputs_of
+from labkit.charts.drawing.strategy_lines import run_colors
+from labkit.charts.worker_loads import loads_contrast
+from labkit.charts.worker_loads.loads_figure import RULE_LABEL
+from labkit.charts.worker_loads.loads_marks import REALLY_HELD, RUN_ENDED
+from labkit.charts.worker_loads.loads_run import RunLoads
 from labkit.errors import UsageError
 from labkit.loads.levels import DARK_SHADES, MAX_LEVELS, SHADES, level_labels, level_limits, level_of
 from labkit.results.comparison import Comparison

@@ -12,7 +12,7 @@ from support.load_picture import axes_share, baselines, drawn_at, labels, row_of
 from support.sampled_runs import automatic, crash, crowd, no_limit, prefetch_one, sampled, swamped
 
 from labkit import charts
-from labkit.charts.loads_scale import RowNeed, common_scale
+from labkit.charts.worker_loads.loads_scale import RowNeed, common_scale
 from labkit.errors import UsageError
 from labkit.loads import Load, Loads
 

@@ -11,10 +11,10 @@ from support.load_picture import baselines, drawn_at, heights, labels
 from support.sampled_runs import GONE, SILENT, prefetch_one, sampled, swamped
 
 from labkit import charts
-from labkit.charts import loads_findings
-from labkit.charts.chart_input import ChartInput
-from labkit.charts.loads_panel import OWN, UNACKED
-from labkit.charts.loads_run import RunLoads
+from labkit.charts.drawing.chart_input import ChartInput
+from labkit.charts.worker_loads import loads_findings
+from labkit.charts.worker_loads.loads_panel import OWN, UNACKED
+from labkit.charts.worker_loads.loads_run import RunLoads
 from labkit.errors import SavedRunError
 from labkit.loads import Loads
 from labkit.loads.loads import Depth, QueueSample

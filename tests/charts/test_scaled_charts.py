@@ -12,12 +12,12 @@ from support.race_runs import steady_run
 from support.sampled_runs import prefetch_one
 
 from labkit import charts
-from labkit.charts.comparison_frame import as_comparison
-from labkit.charts.comparison_totals import draw_totals
-from labkit.charts.loads_marks import NO_DATA
-from labkit.charts.loads_panel import UNACKED
-from labkit.charts.target import Target
-from labkit.charts.team_marks import RUNNING, STARTING
+from labkit.charts.drawing.comparison_frame import as_comparison
+from labkit.charts.drawing.target import Target
+from labkit.charts.timelines.team_marks import RUNNING, STARTING
+from labkit.charts.worker_loads.comparison_totals import draw_totals
+from labkit.charts.worker_loads.loads_marks import NO_DATA
+from labkit.charts.worker_loads.loads_panel import UNACKED
 
 TEAM = "workers running"
 

@@ -9,8 +9,8 @@ from PIL import Image
 from support.chart_text import words
 
 from labkit import charts, tasks
-from labkit.charts.colours import DONE, REDELIVERED, SERIES
-from labkit.charts.timeline_ink import POOLED_NOTE
+from labkit.charts.drawing.colours import DONE, REDELIVERED, SERIES
+from labkit.charts.timelines.timeline_ink import POOLED_NOTE
 from labkit.compare import simulate
 
 UNGROUPED = (DONE, REDELIVERED)

@@ -11,11 +11,11 @@ from support.chart_text import text_problems, words, written
 from support.generated_comparisons import SIZES, generated
 
 from labkit import charts, tasks
-from labkit.charts import colours
-from labkit.charts.comparison_frame import as_comparison
-from labkit.charts.strategy_lines import run_colors
-from labkit.charts.timeline_findings import idle_share
-from labkit.charts.timeline_ink import DIVIDER
+from labkit.charts.drawing import colours
+from labkit.charts.drawing.comparison_frame import as_comparison
+from labkit.charts.drawing.strategy_lines import run_colors
+from labkit.charts.timelines.timeline_findings import idle_share
+from labkit.charts.timelines.timeline_ink import DIVIDER
 from labkit.compare import simulate
 from labkit.ledger import Kind, Ledger
 from labkit.results.run_history import history_of

@@ -8,7 +8,7 @@ from support.chart_text import words, written
 from support.simulated_runs import simulated, took, workload
 
 from labkit import charts
-from labkit.charts.comparison_columns import columns_of
+from labkit.charts.comparisons.comparison_columns import columns_of
 from labkit.ledger import Kind, Ledger
 from labkit.results.comparison import Comparison, Result
 from labkit.results.measures import LONGEST_WAIT

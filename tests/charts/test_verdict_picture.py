@@ -10,8 +10,8 @@ from support.generated_comparisons import SIZES, generated
 from support.simulated_runs import simulated, took, workload
 
 from labkit import charts
-from labkit.charts.comparison_columns import columns_of
-from labkit.charts.strategy_lines import run_colors
+from labkit.charts.comparisons.comparison_columns import columns_of
+from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.results.comparison import Comparison
 
 pytestmark = pytest.mark.quick

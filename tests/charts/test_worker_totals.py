@@ -11,7 +11,7 @@ from support.totals_picture import bar_heights, bar_rows
 
 from labkit import charts
 from labkit.base.words import natural
-from labkit.charts.strategy_lines import run_colors
+from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.loads import Loads
 from labkit.results.comparison import Comparison
 

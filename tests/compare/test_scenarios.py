@@ -7,8 +7,8 @@ import pytest
 from support import undecided
 from support.simulated_runs import simulated, workload
 
-from labkit.charts.chart_input import ChartInput
-from labkit.charts.loads_team import series_of
+from labkit.charts.drawing.chart_input import ChartInput
+from labkit.charts.worker_loads.loads_team import series_of
 from labkit.compare import SCENARIOS, plan_comparison
 from labkit.loads.readings import FAST_LAG, SAMPLE_DELAY
 from labkit.results.comparison import Comparison

@@ -12,8 +12,8 @@ from support import logging_worker
 from support.waiting import FOREVER, until
 
 from labkit import Run, Strategy, tasks
-from labkit.charts.chart_input import chart_inputs
-from labkit.charts.loads_findings import acks_early
+from labkit.charts.drawing.chart_input import chart_inputs
+from labkit.charts.worker_loads.loads_findings import acks_early
 from labkit.clients import Worker
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import simulate

@@ -15,7 +15,7 @@ from support.threads import new_threads
 from support.waiting import FOREVER, until
 
 from labkit import live, tasks
-from labkit.charts.chart_input import chart_inputs
+from labkit.charts.drawing.chart_input import chart_inputs
 from labkit.errors import SavedRunError, UsageError
 from labkit.ledger import Kind, Ledger, ledger_file
 from labkit.live.display import TerminalView

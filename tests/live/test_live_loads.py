@@ -8,7 +8,7 @@ import pytest
 from PIL import Image, ImageColor
 from support.sampled_runs import GONE, SILENT, crash, crowd, no_limit, sampled, swamped
 
-from labkit.charts.loads_panel import OWN, UNACKED
+from labkit.charts.worker_loads.loads_panel import OWN, UNACKED
 from labkit.errors import UsageError
 from labkit.live import front_end
 from labkit.live.live_loads import HEAT_MAP_HOLD, LiveLoads, loads_frame

@@ -5,7 +5,7 @@ from support.live_frames import labels, statuses, workers
 from support.race_runs import steady_run, strategy_run, team, work
 
 from labkit import live
-from labkit.charts import colours
+from labkit.charts.drawing import colours
 from labkit.errors import UsageError
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription

@@ -17,7 +17,7 @@ from support.waiting import until
 from labkit import exercises, lesson
 from labkit.alerts import Snapshot
 from labkit.charts import Chart
-from labkit.charts.chart import DPI, Style, empty_chart
+from labkit.charts.drawing.chart import DPI, Style, empty_chart
 from labkit.exercises import failures, lesson_04, lesson_08, lesson_11
 from labkit.lab import Lab
 from labkit.ledger import Ledger

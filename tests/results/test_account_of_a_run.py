@@ -9,7 +9,7 @@ from support.made_up_runs import some_history
 from support.simulated_experiments import Experiment
 from support.simulated_runs import scripted, workload
 
-from labkit.charts import timeline_text
+from labkit.charts.timelines import timeline_text
 from labkit.ledger import Kind, Ledger
 from labkit.ledger import task_states as states
 from labkit.ledger.events import RETURNED_AT_ONCE

@@ -6,7 +6,7 @@ import pytest
 from support.simulated_runs import scripted, short_behind_long, simulated, took, workload
 
 from labkit import charts
-from labkit.charts.comparison_columns import columns_of
+from labkit.charts.comparisons.comparison_columns import columns_of
 from labkit.ledger import Kind
 from labkit.results import Comparison, Result
 from labkit.results.answer import answer_of, compromise, fragile_lead, large_gap

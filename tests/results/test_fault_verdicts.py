@@ -6,8 +6,8 @@ import pytest
 from support.simulated_runs import fault, scripted, simulated, workload
 
 from labkit import charts, tasks
-from labkit.charts.comparison_columns import columns_of
-from labkit.charts.comparison_timeline import comparison_timeline
+from labkit.charts.comparisons.comparison_columns import columns_of
+from labkit.charts.timelines.comparison_timeline import comparison_timeline
 from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.results import Comparison, timing_causes

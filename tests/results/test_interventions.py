@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Run, tables
-from labkit.charts import timeline_text
+from labkit.charts.timelines import timeline_text
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.evidence import FOREIGN
 from labkit.ledger.lab_actions import Action, LabAction

@@ -1,7 +1,7 @@
 """Check that a core experiment lasts long enough for its load chart, and that the chart tells the truth about it."""
 
 from labkit import charts
-from labkit.charts.loads_marks import REALLY_HELD
+from labkit.charts.worker_loads.loads_marks import REALLY_HELD
 from labkit.loads.series import LoadSeries
 from labkit.results.run import Run
 from support import undecided

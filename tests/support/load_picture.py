@@ -4,9 +4,9 @@ import itertools
 
 from matplotlib.collections import PathCollection, PolyCollection
 
-from labkit.charts.loads_figure import RULE_LABEL
-from labkit.charts.loads_marks import NO_DATA, READY
-from labkit.charts.loads_panel import OWN, UNACKED
+from labkit.charts.worker_loads.loads_figure import RULE_LABEL
+from labkit.charts.worker_loads.loads_marks import NO_DATA, READY
+from labkit.charts.worker_loads.loads_panel import OWN, UNACKED
 
 NOTEBOOK_WIDTH = 848  # pixels that JupyterLab gives a chart at 1280 by 720, with the file browser open
 

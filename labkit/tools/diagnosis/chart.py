@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Sequence
 
 from labkit.base.words import called, plural
-from labkit.charts import loads_chart
-from labkit.charts.chart import Chart
+from labkit.charts.drawing.chart import Chart
+from labkit.charts.worker_loads import loads_chart
 from labkit.loads.series import LoadSeries
 from labkit.tools.diagnosis import summary
 from labkit.tools.diagnosis.joint_loads import joint_loads

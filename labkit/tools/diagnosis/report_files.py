@@ -67,7 +67,7 @@ def save(sampler: QueueSampler, folder: Path) -> list[Path]:
     contents: dict[str, bytes] = {}
     pictures = []
     if watches and can_draw():
-        from labkit.charts.chart import to_bytes
+        from labkit.charts.drawing.chart import to_bytes
         from labkit.tools.diagnosis.chart import joint_chart, watch_chart
 
         charts = [joint_chart(watches)]

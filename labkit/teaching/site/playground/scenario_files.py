@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labkit import charts, live
-from labkit.charts.colours import darkened
+from labkit.charts.drawing.colours import darkened
 from labkit.compare import Strategy
 from labkit.compare.saving import TOTALS_CHART
 from labkit.results import verdict_text

@@ -1,0 +1,1 @@
+"""``charts.backlog``: the depth of a queue over time, in one run or in several."""

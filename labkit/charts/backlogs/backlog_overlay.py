@@ -1,0 +1,209 @@
+"""Draw the backlogs of several runs on one set of axes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+from matplotlib.artist import Artist
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
+from matplotlib.ticker import MaxNLocator
+
+from labkit.base.words import duration, some
+from labkit.charts.backlogs.backlog_lines import PEAK, Backlog, finding_of
+from labkit.charts.drawing.caller_axes import CallerAxes
+from labkit.charts.drawing.chart import BROKER_DOWN, Panel
+from labkit.charts.drawing.colours import ALARM, GREY, MIDDLE, PAPER, TROUBLE
+from labkit.charts.drawing.comparison_frame import FROM_WORKERS, framed, time_scale
+from labkit.charts.drawing.line_labels import LabelColumn, LineLabel, Numbers, marker_places, told_apart
+from labkit.charts.drawing.strategy_lines import LineStyle, run_styles
+from labkit.charts.drawing.target import Surface, Target
+from labkit.charts.drawing.time_scale import SHORT_TIME_LABEL, TIME_LABEL
+from labkit.results.circumstances import label_warning
+from labkit.results.comparison import Comparison
+from labkit.results.fault_records import OUTAGE, FaultRecord
+from labkit.results.phrases import one_line, quoted
+
+FROM_SAMPLES = "samples from RabbitMQ"
+HEIGHT = 3.5  # inches
+MIN_HEIGHT = 2.7
+HEADROOM = 1.08
+MAX_STEPS = 1200  # of one line
+COLUMNS = 400  # a line with more steps keeps only its extremes in each
+MAX_THICKNESS = 0.1  # of the highest peak, by which a line may typically vary within a column
+INTERVALS = 80  # of a line that is averaged
+MAX_FAULTS_NAMED = 3
+FAULT_DASHES = (":", "--", "-.")
+
+
+def draw_overlay(comparison: Comparison, target: Target) -> Surface:
+    """Draw a line of unfinished tasks for each run."""
+    everyone = zip(map(Backlog, comparison), run_styles(comparison.runs), strict=True)
+    drawn = [(backlog, style) for backlog, style in everyone if len(backlog.times)]
+    if not drawn:
+        reason = "These runs have no record of their tasks, and too few samples to draw a curve."
+        return target.empty("There is no backlog to show", reason)
+    backlogs = [backlog for backlog, _ in drawn]
+    interval = _average_if_jagged(backlogs)
+    finding = finding_of(backlogs)
+    is_sampled = all(backlog.is_sampled for backlog in backlogs)
+    scale = time_scale(comparison)
+    chart: Surface
+    if target.axes:
+        chart = target.surface("", "")
+        chart.footnote(scale.note)
+        chart.footnote(label_warning(comparison.results))
+    else:
+        sentence = " ".join(backlog.sentence() for backlog in backlogs)
+        chart = framed(
+            comparison, finding.title, sentence, FROM_SAMPLES if is_sampled else FROM_WORKERS, target
+        )
+    _add_caveats(chart, comparison, backlogs)
+    if interval:
+        chart.caveat(f"Each step of a line is the average over {duration(interval * scale.factor)}.")
+    (panel,) = chart.panels()
+    last_fault = max((fault.after for result in comparison for fault in result.facts.faults), default=0.0)
+    end = 1.02 * max(last_fault, *(backlog.end for backlog in backlogs)) or 1.0
+    top = HEADROOM * max(1, *(np.nanmax(backlog.counts) for backlog in backlogs))
+    panel.set(xlim=(0, end), ylim=(0, top))
+    if not target.axes:
+        panel.spines["left"].set(visible=True, color=GREY)
+        panel.tick_params(axis="y", length=4)
+    panel.yaxis.set_major_locator(MaxNLocator(nbins=5, integer=True, steps=[1, 2, 5, 10]))
+    panel.yaxis.set_major_formatter("{x:,.0f}")
+    places = np.linspace(0, 1, 60)[1:]
+    shares = np.array([_visible(backlog, places * end) / top for backlog in backlogs])
+    styles = told_apart([style for _, style in drawn], shares)
+    labels = []
+    for number, (backlog, style) in enumerate(zip(backlogs, styles, strict=True)):
+        name = one_line(backlog.result.name)
+        _draw_line(panel, backlog, style | {"label": name}, end, marker_places(number, len(styles)))
+        warning = "sampled" if backlog.is_sampled and not is_sampled else backlog.warning
+        # Only a peak, or a backlog that stays, has a height to point at.
+        is_linked = finding.heading == PEAK or bool(backlog.left)
+        labels.append(
+            LineLabel(name, style, finding.heights[number], finding.values[number], warning, is_linked)
+        )
+    key = _draw_faults(panel, comparison)
+    if isinstance(chart, CallerAxes):
+        names = [label.name + f" ({label.warning})" * bool(label.warning) for label in labels]
+        chart.key(
+            [*(Line2D([], [], **style, label=name) for name, style in zip(names, styles, strict=True)), *key]
+        )
+        panel.name_y("Messages" if is_sampled else "Unfinished tasks")
+        panel.foot(SHORT_TIME_LABEL)
+        scale.set_ticks(panel, end, width=panel.inches[0])
+        return chart.arrange()
+    chart.key(key)
+    panel.name_y(
+        "Ready and unacknowledged messages" if is_sampled else "Unfinished tasks, waiting or in progress"
+    )
+    panel.foot("Time since the start of the run" if is_sampled else TIME_LABEL)
+    min_height = HEIGHT / 2 if target.format.figsize else MIN_HEIGHT
+    column = LabelColumn(panel, labels, min_height, finding.heading)
+    scale.set_ticks(panel, end, width=chart.width - 1 - column.width)
+    for backlog, label in zip(backlogs, labels, strict=True):
+        _draw_pointer(panel, backlog, label, end)
+    chart.arrange(max(HEIGHT, column.height), max(min_height, column.height))
+    column.place()
+    return chart
+
+
+def _average_if_jagged(backlogs: Sequence[Backlog]) -> float:
+    """Average lines that would blur into solid bands, and return the interval in seconds, or 0 if none would."""
+    dense = [backlog for backlog in backlogs if len(backlog.times) > MAX_STEPS]
+    if not dense or any(backlog.is_sampled for backlog in backlogs):
+        return 0.0
+    end = max(backlog.end for backlog in backlogs)
+    extremes = [backlog.extremes(end / COLUMNS) for backlog in dense]
+    thickness = max(np.median(highs - lows) for lows, highs in extremes)
+    if thickness <= MAX_THICKNESS * max(backlog.peak for backlog in backlogs):
+        return 0.0
+    for backlog in backlogs:
+        backlog.average_over(end / INTERVALS)
+    return end / INTERVALS
+
+
+def _add_caveats(chart: Surface, comparison: Comparison, backlogs: Sequence[Backlog]) -> None:
+    drawn = [backlog.result for backlog in backlogs]
+    if absent := [quoted(result.name) for result in comparison if not result.is_among(drawn)]:
+        chart.caveat(f"There is no record and too few samples for {some(absent, 3)}.", ALARM)
+    if any(backlog.is_sampled for backlog in backlogs):
+        chart.caveat("Samples lag, and they miss the tasks that were lost or that auto-ack workers hold.")
+    if any(backlog.left for backlog in backlogs):
+        chart.caveat("Tasks that weren't seen to finish stay in the count.")
+
+
+def _visible(backlog: Backlog, times: Numbers) -> Numbers:
+    """Return the backlog at these times, or NaN where there is none."""
+    counts = backlog.at(times)
+    return np.where(counts > 0, counts, np.nan)
+
+
+def _draw_line(panel: Panel, backlog: Backlog, style: LineStyle, end: float, marked: Numbers) -> None:
+    times = backlog.times
+    counts = backlog.counts
+    is_dense = len(times) > MAX_STEPS
+    if is_dense:
+        kept = _extremes(times, counts)
+        times = times[kept]
+        counts = counts[kept]
+    if backlog.left:
+        times = np.append(times, end)
+        counts = np.append(counts, backlog.left)
+    # A solid line would hide a dashed one.
+    stroke = {**style, "marker": "", "clip_on": False, "zorder": 3 + (style["linestyle"] != "-")}
+    panel.plot(times, counts, drawstyle="steps-post", linewidth=1.7 if is_dense else 2.2, **stroke)
+    if style["marker"]:
+        places = marked * times[-1]
+        panel.plot(places, backlog.at(places), **(style | {"linestyle": "", "label": None, "zorder": 5}))
+
+
+def _extremes(times: Numbers, counts: Numbers) -> list[int]:
+    """Return the positions of the lowest, the highest and the last point in each column."""
+    starts = np.unique(np.searchsorted(times, np.linspace(0, times[-1], COLUMNS, endpoint=False)))
+    kept = {0}
+    for start, column in zip(starts, np.split(counts, starts[1:]), strict=True):
+        kept |= {start + column.argmin(), start + column.argmax(), start + len(column) - 1}
+    return sorted(kept)
+
+
+def _draw_pointer(panel: Panel, backlog: Backlog, label: LineLabel, end: float) -> None:
+    """Lead the eye to a label, from the peak of its line."""
+    if backlog.left or not label.is_linked:
+        return
+    last = np.flatnonzero(backlog.counts >= min(label.height, np.nanmax(backlog.counts)))[-1]
+    time = backlog.times[min(last + 1, len(backlog.times) - 1)]
+    panel.plot([time, end], [label.height] * 2, color=MIDDLE, linewidth=0.6, zorder=2)
+    dot: LineStyle = {"markersize": 8, "markeredgecolor": PAPER, "clip_on": False, "zorder": 6}
+    panel.plot(time, label.height, "o", color=label.style["color"], **dot)
+
+
+def _draw_faults(panel: Panel, comparison: Comparison) -> list[Artist]:
+    """Mark each fault and each outage once, however many runs it hit, and return the legend's entries."""
+    faults: list[FaultRecord] = []
+    outages: list[tuple[float, float]] = []
+    for result in comparison:
+        facts = result.facts
+        faults += [fault for fault in facts.faults if not any(map(fault.matches, faults))]
+        offset = facts.start - (facts.first_task or 0.0)
+        outages += [(down + offset, up + offset) for down, up in facts.outages]
+    key: list[Artist] = []
+    for down, up in outages:
+        panel.axvspan(down, up, **BROKER_DOWN)
+    if outages:
+        key.append(Patch(label="broker down", **BROKER_DOWN))
+        faults = [fault for fault in faults if fault.kind != OUTAGE]
+    events = list(dict.fromkeys(fault.event for fault in sorted(faults, key=lambda fault: fault.after)))
+    marks = {}
+    for fault in faults:
+        is_named = len(events) <= MAX_FAULTS_NAMED
+        mark: LineStyle = {
+            "color": TROUBLE,
+            "linewidth": 1.8,
+            "linestyle": FAULT_DASHES[events.index(fault.event) if is_named else 0],
+        }
+        panel.axvline(fault.after, **mark)
+        marks[fault.event if is_named else "fault"] = mark
+    return [*key, *(Line2D([], [], label=event, **mark) for event, mark in marks.items())]

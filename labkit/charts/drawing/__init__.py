@@ -1,0 +1,1 @@
+"""What every chart is drawn with: its frame, input, size, colors, caption, labels and time axis."""

@@ -1,0 +1,1 @@
+"""Small charts that one lesson needs, with a module for each."""

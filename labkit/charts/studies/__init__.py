@@ -1,0 +1,1 @@
+"""``charts.curves``: when each strategy wins, across the values of a setting."""

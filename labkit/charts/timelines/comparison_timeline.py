@@ -1,0 +1,381 @@
+"""Lay out the timelines of all strategies on one time axis: a band for each strategy, with a row for each worker."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from typing import NamedTuple
+
+from matplotlib.artist import Artist
+from matplotlib.collections import LineCollection
+from matplotlib.lines import Line2D
+from matplotlib.transforms import ScaledTranslation
+
+from labkit.base.words import listed
+from labkit.charts.drawing.caller_axes import CallerAxes
+from labkit.charts.drawing.chart import DPI, LABEL_GAP, Chart, Panel, Style
+from labkit.charts.drawing.chart_input import with_names
+from labkit.charts.drawing.colours import ALARM, DONE, FAINT, GREY, MIDDLE, SERIES, SHADE, TROUBLE
+from labkit.charts.drawing.comparison_frame import (
+    FROM_WORKERS,
+    TEXT_LINE,
+    TWO_LINES,
+    framed,
+    has_long_names,
+    inputs_of,
+    missing_label,
+    nothing_to_compare,
+    row_names,
+    time_scale,
+)
+from labkit.charts.drawing.strategy_lines import run_colors
+from labkit.charts.drawing.target import Surface, Target, render
+from labkit.charts.drawing.text_metrics import names_in, shorten, width_of
+from labkit.charts.timelines import timeline_findings, timeline_key, timeline_text
+from labkit.charts.timelines.team_marks import team_styles
+from labkit.charts.timelines.timeline_ink import density_note, is_dense
+from labkit.charts.timelines.timeline_labels import GROUND, TimelineLabels
+from labkit.charts.timelines.timeline_layout import Edges, even_rows, lane_counts
+from labkit.charts.timelines.timeline_rows import TimelineRows
+from labkit.charts.timelines.timeline_styles import FAULT_LINE, STYLES, StyledSpans, styled_spans
+from labkit.results.circumstances import label_warning
+from labkit.results.comparison import Comparison, Result
+from labkit.results.fault_records import FaultRecord
+from labkit.results.focus import class_name
+from labkit.results.phrases import one_line
+from labkit.results.run_history import RunHistory, history_of
+
+IN_ORDER = Style("in order", DONE)
+OVERTAKEN = Style("finished out of order", TROUBLE, "//")
+NEVER_FINISHED = Style("never finished", FAINT, "//", SHADE)
+MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
+MAX_TALL_SLOTS = 4  # a larger pool shares the height of this many
+MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
+MAX_WRAPPED_BANDS = 8  # for whose long names a full-size chart grows taller
+MAX_ROOMY_ROWS = 8  # so few have room for their names
+MAX_NAMED_ROWS = 32  # up to which a chart grows to name the workers, if their speeds differ
+ROW_GAP_SHARE = 0.12
+LATE_SHARE = 0.8  # of a run; the mark of a later crash can reach beyond the end of a short band
+STRIPE_WIDTH = 3.0  # points
+STRIPE_LABEL = "_strategy"
+
+# All in inches
+STRIPE_OFFSET = 0.05
+ROW_HEIGHT = 0.42
+SLOT_HEIGHT = 0.3
+THIN_ROW = 10 / DPI  # rows only get thinner than this once they take more than ALL_ROWS together
+ALL_ROWS = 7.0
+MIN_ROW_HEIGHT = 3 / DPI
+MIN_BAND_HEIGHT = 0.26
+BAND_GAP = 0.12
+COMPACT_BAND_GAP = 0.06
+WORKER_NAME_WIDTH = 1.0
+CROSS_ROOM = 0.32
+KEY_LABEL_WIDTH = 2.4
+MAX_FAULT_LABEL = 5.0
+
+
+class _Band(NamedTuple):
+    """One strategy's part of the chart. Its vertical middle is its ``number``, and it is 1 high."""
+
+    number: int
+    result: Result
+    history: RunHistory
+    bars: StyledSpans
+    counts_order: bool
+
+    @property
+    def extent(self) -> Edges:
+        """Its top and its bottom."""
+        return self.number - 0.5, self.number + 0.5
+
+    @property
+    def speeds(self) -> dict[str, float]:
+        """Each worker's initial speed, or nothing if they are all the same."""
+        known = self.history.facts.conditions.speeds
+        speeds = {name: known[name] for name in self.history.rows if name in known}
+        return speeds if len(set(speeds.values())) > 1 else {}
+
+    @property
+    def workers(self) -> list[str]:
+        """The names of the rows, fastest first."""
+        speeds = self.speeds
+        return sorted(self.history.rows, key=lambda name: -speeds.get(name, 0.0))
+
+    @property
+    def worker_labels(self) -> list[str]:
+        """What to write beside each row."""
+        speeds = self.speeds
+        labels = []
+        for name, short in zip(self.workers, names_in(self.workers, WORKER_NAME_WIDTH), strict=True):
+            labels.append(f"{short} ({speeds[name]:.3g}×)" if name in speeds else short)
+        return labels
+
+    @property
+    def line_faults(self) -> list[FaultRecord]:
+        """The faults that get a dashed line, because they have no mark of their own."""
+        return [fault for fault in self.result.facts.faults if fault.kind not in ("crash", "outage")]
+
+    @property
+    def label_gap(self) -> float:
+        """The inches before the end label, which leave room for the mark of a crash at the very end."""
+        history = self.history
+        ends_in_crash = any(
+            at >= LATE_SHARE * history.end for _, at in history.crashes + history.scaler_kills
+        )
+        return CROSS_ROOM if ends_in_crash else LABEL_GAP
+
+    @property
+    def end_label(self) -> str:
+        """Its total time and, if that's the goal, how many tasks were out of order. Or else how many are missing."""
+        if not self.result.complete:
+            return missing_label(self.result)
+        time = self.result.facts.time_text(self.result.makespan)
+        return f"{time}, {self.result.out_of_order:,} out of order" if self.counts_order else time
+
+
+def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
+    """Draw which worker processed what and when, with bars colored by what the comparison is about."""
+    chart: Chart = render(partial(draw_bands, comparison), compact=compact)
+    return chart
+
+
+def draw_bands(comparison: Comparison, target: Target) -> Surface:
+    """Draw the chart of ``comparison_timeline``, in one panel or in one of the caller's axes for each strategy."""
+    # The bands start where the total times do, so that each band is as long as its label says.
+    histories = [history_of(result.facts, result.facts.start) for result in comparison]
+    if not any(history.spans for history in histories):
+        return nothing_to_compare(target)
+    palette = _palette(comparison)
+    bands = []
+    for number, (result, history) in enumerate(zip(comparison, histories, strict=True)):
+        bars = styled_spans(history, _task_styles(comparison, result, palette))
+        bands.append(_Band(number, result, history, bars, comparison.focus == "order"))
+    end = max(0.001, *(history.end for history in histories))
+    dense = is_dense(histories, end)
+    gap = COMPACT_BAND_GAP if target.compact else BAND_GAP
+    height, min_height = _band_heights(bands, gap, target)
+    if has_long_names(comparison) and not target.compact and len(bands) <= MAX_WRAPPED_BANDS:
+        min_height = max(min_height, TWO_LINES)
+
+    chart = _surface(comparison, histories, target)
+    if not target.compact:
+        chart.footnote(_reading_note(bands, end, dense, min_height, target))
+    chart.key(_key(bands, palette, dense, target))
+    panels = _add_panels(chart, comparison, min_height, target)
+    chart.arrange(height * len(bands), min_height * len(bands))
+    _draw(panels, bands, end, gap, dense)
+    if len(panels) == 1:
+        _mark_strategies(panels[0], comparison)
+    for panel in panels:
+        left, right = panel.get_xlim()
+        time_scale(comparison).set_ticks(panel, end, width=panel.inches[0] * end / (right - left))
+        if not target.axes:
+            panel.spines["bottom"].set_bounds(0, end)
+    return chart
+
+
+def _surface(comparison: Comparison, histories: Sequence[RunHistory], target: Target) -> Surface:
+    """Return the caller's axes or a new chart, with the title and the caveats."""
+    if target.axes:
+        axes = CallerAxes(target.axes, target.format.title)
+        axes.require_own_rows(are_alike=False)
+        axes.caveat(time_scale(comparison).note)
+        axes.caveat(label_warning(comparison.results))
+        return axes
+    runs = inputs_of(comparison)
+    sentence = " ".join(with_names(runs, map(timeline_text.sentence, histories)))
+    chart = framed(comparison, timeline_findings.title(comparison, histories), sentence, FROM_WORKERS, target)
+    chart.playable_runs = runs
+    return chart
+
+
+def _add_panels(chart: Surface, comparison: Comparison, band_height: float, target: Target) -> list[Panel]:
+    panels = chart.panels()
+    for number, panel in enumerate(panels):
+        if len(panels) == 1:
+            panel.set_ylim(len(comparison) - 0.5, -0.5)
+            names = row_names(comparison, band_height, compact=target.compact or bool(target.axes))
+            panel.name_rows(range(len(comparison)), names, linespacing=1.0)
+        else:
+            panel.set(ylim=(number + 0.5, number - 0.5), yticks=[])
+            panel.head(one_line(comparison[number].name))
+        # This tick reserves the line for the real ones, which depend on the panel's width.
+        panel.set_xticks([0], ["0 s"])
+        if target.axes:
+            panel.foot("Time")
+        else:
+            panel.tick_params(axis="x", pad=4)
+    return panels
+
+
+def _mark_strategies(panel: Panel, comparison: Comparison) -> None:
+    """Draw a stripe in each strategy's color between its name and its band."""
+    stripes = [[(0, number - 0.4), (0, number + 0.4)] for number in range(len(comparison))]
+    shift = ScaledTranslation(-STRIPE_OFFSET * panel.look.zoom, 0, panel.figure.dpi_scale_trans)
+    colors = run_colors([result.run for result in comparison])
+    lines = LineCollection(stripes, colors=colors, linewidth=STRIPE_WIDTH, clip_on=False, label=STRIPE_LABEL)
+    lines.set(transform=panel.get_yaxis_transform() + shift, in_layout=False)
+    panel.add_collection(lines, autolim=False)
+
+
+def _row_count(bands: Sequence[_Band]) -> int:
+    """Return how many rows each band has room for, so that rows are equally tall."""
+    return max(len(band.history.rows) for band in bands)
+
+
+def _band_heights(bands: Sequence[_Band], gap: float, target: Target) -> tuple[float, float]:
+    """Return a band's height in inches if there is room, and the least height that keeps every worker visible."""
+    rows = _row_count(bands)
+    all_rows = rows * len(bands)
+    lanes = min(MAX_TALL_SLOTS, max(max(lane_counts(band.history).values(), default=1) for band in bands))
+    min_height = TWO_LINES if len(bands) <= MAX_TALL_BANDS[target.compact] else MIN_BAND_HEIGHT
+    if target.compact:
+        min_row = MIN_ROW_HEIGHT
+    elif all_rows <= MAX_NAMED_ROWS and any(band.speeds for band in bands):
+        min_row = TEXT_LINE + 1 / DPI
+    else:
+        min_row = max(MIN_ROW_HEIGHT, min(THIN_ROW * lanes, math.floor(ALL_ROWS / all_rows * DPI) / DPI))
+    if not target.format.figsize:
+        min_height = max(min_height, rows * min_row + gap + 1 / DPI)
+    return max(TWO_LINES, min_height, rows * max(ROW_HEIGHT, SLOT_HEIGHT * lanes)), min_height
+
+
+# --- colors and key --------------------------------------------------------------------------
+
+
+def _palette(comparison: Comparison) -> dict[str, Style]:
+    """Return the style of each class or customer, in order of first appearance, as in the animated picture."""
+    if not comparison.verdict.groups:
+        return {}
+    label_of = comparison.verdict.groups[0].label_of
+    labels = dict.fromkeys(label_of(task) for result in comparison for task in result.facts.tasks)
+    named = [label for label in labels if label]
+    if comparison.focus == "class":
+        titles = [class_name(label) for label in named]
+    elif len(named) <= len(SERIES):
+        titles = [one_line(label) for label in named]
+    else:
+        others, busiest = comparison.verdict.groups
+        styles = dict.fromkeys(busiest.labels, Style("busiest customer", SERIES[0]))
+        return styles | dict.fromkeys(others.labels, Style("other customers", SERIES[1]))
+    titles = names_in(titles[: len(SERIES)], KEY_LABEL_WIDTH)
+    styles = {
+        label: Style(title, colour) for label, title, colour in zip(named, titles, SERIES, strict=False)
+    }
+    return styles | {label: Style("others", MIDDLE) for label in labels if label not in styles}
+
+
+def _task_styles(comparison: Comparison, result: Result, palette: dict[str, Style]) -> dict[str, Style]:
+    """Return by task ID how a finished task looks, if the comparison is about classes, customers or order."""
+    facts = result.facts
+    if palette:
+        label_of = comparison.verdict.groups[0].label_of
+        return {task.id: palette[label_of(task)] for task in facts.tasks}
+    if comparison.focus == "order":
+        return {task.id: OVERTAKEN if task.id in facts.out_of_order else IN_ORDER for task in facts.tasks}
+    return {}
+
+
+def _key(
+    bands: Sequence[_Band], palette: dict[str, Style], dense: bool, target: Target
+) -> list[Style | Artist]:
+    histories = [band.history for band in bands]
+    bars = timeline_key.bar_entries(
+        histories, [*palette.values(), *(style for band in bands for style in band.bars)]
+    )
+    if bars == [STYLES["finished"]]:
+        label = "busy" if dense else "a task"
+        if target.compact:
+            label += f" (one row per {'slot' if _has_pools(bands) else 'worker'})"
+        bars = [replace(bars[0], label=label)]
+    entries: list[Style | Artist] = [*bars, *team_styles(histories), *timeline_key.cross_entries(histories)]
+    if events := list(dict.fromkeys(fault.event for band in bands for fault in band.line_faults)):
+        label = listed(events)
+        if len(events) > 1 and width_of(label) > MAX_FAULT_LABEL:
+            label = f"{len(events)} faults"
+        entries.append(Line2D([], [], label=shorten(label, MAX_FAULT_LABEL), **FAULT_LINE))
+    return entries + timeline_key.unlabeled_entries(histories) + timeline_key.outage_entries(histories)
+
+
+def _has_pools(bands: Sequence[_Band]) -> bool:
+    return any(band.history.facts.conditions.any_pool(band.history.workers) for band in bands)
+
+
+def _reading_note(bands: Sequence[_Band], end: float, dense: bool, band_height: float, target: Target) -> str:
+    """Return what the rows are, unless they have names, and how to read dense ones."""
+    notes = []
+    rows = _row_count(bands)
+    if rows * len(bands) > MAX_ROOMY_ROWS and band_height / rows < TEXT_LINE and not target.axes:
+        order = ", fastest first" if any(band.speeds for band in bands) else ""
+        notes.append(f"One row per {'slot' if _has_pools(bands) else 'worker'}{order}.")
+    if dense:
+        notes.append(density_note([band.history for band in bands], end))
+    return " ".join(notes)
+
+
+# --- bands -----------------------------------------------------------------------------------
+
+
+def _draw(panels: list[Panel], bands: Sequence[_Band], end: float, gap: float, dense: bool) -> None:
+    """Draw the bands, ``gap`` inches apart. The longest one ends at ``end``, in real seconds."""
+    width = min(panel.inches[0] for panel in panels)
+    band_height = min(panel.inches[1] for panel in panels) * len(panels) / len(bands)
+    row_height, row_gap = _row_size((band_height - min(gap, band_height / 4)) / _row_count(bands), panels[0])
+    name_width = max(width_of(label) for band in bands for label in band.worker_labels)
+    has_names = row_height >= TEXT_LINE and width >= 3 * name_width
+    left = name_width + 2 * LABEL_GAP if has_names else 0.0
+    # The longest band and its label fill the width; a shorter one may have a longer label.
+    per_inch = max(
+        max(band.history.end, 0.001)
+        / max(width - left - band.label_gap - width_of(band.end_label, bold=True), width / 4)
+        for band in bands
+    )
+    for band in bands:
+        panel = panels[band.number % len(panels)]
+        panel.set_xlim(-left * per_inch, (width - left) * per_inch)
+        half = (len(band.workers) * row_height - row_gap) / band_height / 2
+        rows = even_rows(
+            band.history, band.workers, band.number - half, row_height / band_height, row_gap / band_height
+        )
+        timeline = TimelineRows(panel, band.history, rows, end)
+        timeline.draw(band.bars, band.extent, with_stints=True, is_dense=dense)
+        _draw_fault_lines(timeline, band)
+        if band.result.total <= MAX_NUMBERED:
+            TimelineLabels(timeline).write_numbers()
+        _draw_end(panel, band, half)
+        if has_names:
+            for row, label in zip(rows.values(), band.worker_labels, strict=True):
+                panel.write(0, row.middle, label, right=-LABEL_GAP, ha="right", color=GREY)
+
+
+def _row_size(room: float, panel: Panel) -> tuple[float, float]:
+    """Return the inches of a row and of the gap in it. Whole pixels keep thin rows from looking uneven."""
+    pixel = 1 / (panel.figure.dpi * panel.look.zoom)
+    pixels = math.floor(room / pixel)
+    if pixels < 3:
+        return room, 0.0
+    return pixels * pixel, math.floor(ROW_GAP_SHARE * pixels + 0.5) * pixel
+
+
+def _draw_fault_lines(timeline: TimelineRows, band: _Band) -> None:
+    facts = band.result.facts
+    # A fault's time counts from the first task.
+    first_task = (facts.first_task or 0.0) - facts.start
+    for fault in band.line_faults:
+        time = max(0.0, first_task + fault.after)
+        if time <= band.history.end:
+            timeline.draw_fault_line(time, band.extent)
+
+
+def _draw_end(panel: Panel, band: _Band, half_height: float) -> None:
+    """Write the total time. An incomplete run has none: its band goes on to the edge, and says what is missing."""
+    end = band.history.end
+    if band.result.complete:
+        panel.write(end, band.number, band.end_label, band.label_gap, weight="bold")
+        return
+    look = {**NEVER_FINISHED.patch_style(), "linewidth": 0}
+    panel.barh(band.number, panel.get_xlim()[1] - end, 2 * half_height, left=end, zorder=0, **look)
+    panel.write(end, band.number, band.end_label, band.label_gap, weight="bold", color=ALARM, bbox=GROUND)

@@ -1,0 +1,1 @@
+"""``charts.waits``: how long tasks waited with each strategy."""

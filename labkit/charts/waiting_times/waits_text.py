@@ -1,0 +1,213 @@
+"""Collect the waits that ``waits`` draws, and put them into words."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from labkit.base.words import called, duration, listed, natural, plural, some
+from labkit.charts.drawing.chart_input import value_range
+from labkit.charts.drawing.comparison_frame import missing_label
+from labkit.ledger import Kind
+from labkit.results.chance import clear_lead, is_random
+from labkit.results.comparison import Comparison, Result
+from labkit.results.facts import RunFacts
+from labkit.results.focus import Group, key_of
+from labkit.results.measures import MIN_TASKS_FOR_P95, Measure, task_measure
+from labkit.results.phrases import capitalized, one_line, quoted
+
+MAX_NAMES_LENGTH = 56  # characters of a list of strategies in a title
+MAX_CUSTOMERS_NAMED = 3
+
+
+class WaitLine:
+    """The waits of one strategy, for a group of tasks or for all of them.
+
+    Attributes:
+        seconds: The wait of each task that was started, in real seconds and in ascending order.
+        summary: The percentiles of these waits, as in the comparison's table.
+        total: The number of tasks, including those that never started.
+    """
+
+    def __init__(self, result: Result, group: Group | None) -> None:
+        self.result = result
+        times = result.facts.times
+        task_ids = group.task_ids(result) if group else None
+        waited = times.waited
+        chosen = waited.values() if task_ids is None else map(waited.get, task_ids & waited.keys())
+        self.seconds = np.sort(np.fromiter(chosen, dtype=float))
+        self.summary = times.waits(task_ids)
+        self.total = max(result.total if task_ids is None else len(task_ids), len(self.seconds))
+
+    @property
+    def never_started(self) -> int:
+        """The number of tasks that no worker started."""
+        return self.total - len(self.seconds)
+
+    @property
+    def has_p95(self) -> bool:
+        """True if at least 95% of the tasks started."""
+        return self.summary.count > 0 and self.never_started <= 0.05 * self.total
+
+    @property
+    def p95_text(self) -> str:
+        """The 95th percentile in the workload's own units, or a dash if no task started."""
+        return self.result.facts.time_text(self.summary.p95) if self.summary.count else "–"
+
+    @property
+    def warning(self) -> str:
+        """What the line's label has to say about tasks that weren't done, or ""."""
+        if self.never_started:
+            return f"{self.never_started:,} {_never_started([self.result])}"
+        return "" if self.result.complete else missing_label(self.result)
+
+
+def has_publish_times(facts: RunFacts) -> bool:
+    """Return True if the record says when tasks were published."""
+    return facts.conditions.simulated or any(facts.ledger.events({Kind.PUBLISHED}))
+
+
+def has_unseen_tasks(facts: RunFacts) -> bool:
+    """Return True if some tasks may have been processed without the lab seeing it."""
+    return bool(facts.counts.handed_over or facts.counts.done_elsewhere or facts.counts.unknown)
+
+
+def knows_waits(result: Result) -> bool:
+    """Return True if the record says when this run's tasks were published and when they were started."""
+    facts = result.facts
+    return facts.waits_are_known and not facts.counts.handed_over and has_publish_times(facts)
+
+
+def unknown_note(comparison: Comparison) -> str:
+    """Return which runs have no line, and why, or "" if all have one."""
+    unknown = [result for result in comparison if not knows_waits(result)]
+    if not unknown:
+        return ""
+    where = f" with {some([quoted(result.name) for result in unknown], 3)}" if len(comparison) > 1 else ""
+    step = "started" if any(has_publish_times(result.facts) for result in unknown) else "was published"
+    return f"The waits are unknown{where}, because the lab didn't see when each task {step}."
+
+
+def tasks_of(group: Group | None) -> str:
+    """Return a group's tasks as a noun: "short tasks", "the other customers' tasks"."""
+    if group is None:
+        return "tasks"
+    if group.label_of is not key_of:
+        return group.name
+    return f"{group.name}' tasks" if group.name.endswith("s") else f"{group.name}'s tasks"
+
+
+def heading_of(group: Group | None, is_short: bool) -> str:
+    """Return what a panel's vertical axis shows."""
+    if group is None:
+        return "Wait from publishing to start"
+    heading = f"Wait for {group.name}"
+    if is_short or group.label_of is not key_of:
+        return heading
+    if len(group.labels) > MAX_CUSTOMERS_NAMED:
+        return f"{heading} ({len(group.labels):,} of them)"
+    names = [called(one_line(key), 12) or "no key" for key in sorted(group.labels, key=natural)]
+    return f"{heading} ({', '.join(names)})"
+
+
+def title_of(comparison: Comparison, lines: Sequence[WaitLine], group: Group | None) -> str:
+    """Return the finding of the first panel. Only a strategy that finished every task gets credit for its waits."""
+    if stalled := [line for line in lines if line.never_started]:
+        return _stalled_title(stalled, len(comparison), group)
+    lines = [line for line in lines if line.total]
+    results = [line.result for line in lines]
+    if not results:
+        return f"{capitalized(tasks_of(group))} are missing from these runs"
+    is_few = all(line.total < MIN_TASKS_FOR_P95 for line in lines)
+    nearly_all = f"{'All' if is_few else '95% of'} {tasks_of(group)} started"
+    p95 = task_measure("p95", "wait", group)
+    slowest = max(results, key=p95.value)
+    bound = f"{nearly_all} {_within(p95, slowest)}"
+    if len(comparison) == 1:
+        return bound
+    doubt = comparison.verdict.doubt
+    if not comparison.verdict.unfair and not (doubt and doubt.reason in ("chance", "outage")):
+        half = f"Half of {tasks_of(group) if group else 'the tasks'} started"
+        for opening, measure in ((nearly_all, p95), (half, task_measure("median", "wait", group))):
+            if contrast := _contrast(results, measure, len(comparison)):
+                return f"{opening} {contrast}"
+        if any(p95.beats(result, slowest) for result in results if result.complete):
+            return f"{bound}, and the gaps between strategies may be chance"
+    return f"{bound} with {strategies_text(results, len(comparison))}"
+
+
+def strategies_text(results: Sequence[Result], compared: int) -> str:
+    """Return some of the ``compared`` strategies for a title: all by name, unless that gets too long."""
+    if len(results) == compared > 1:
+        return "both strategies" if compared == 2 else f"all {compared} strategies"
+    names = listed([quoted(result.name) for result in results])
+    if len(results) == 1 or len(names) <= MAX_NAMES_LENGTH:
+        return names
+    shortest = min((quoted(result.name) for result in results), key=len)
+    others = "one other strategy" if len(results) == 2 else f"{len(results) - 1} other strategies"
+    return f"{shortest} and {others}"
+
+
+def where_missing(counts: Sequence[tuple[Result, int]], compared: int) -> str:
+    """Return the end of a title that gave the highest of these counts: " with “a”, and 5 with “b”"."""
+    if compared == 1:
+        return ""
+    most = max(count for _, count in counts)
+    text = f" with {strategies_text([result for result, count in counts if count == most], compared)}"
+    if fewer := [(result, count) for result, count in counts if count < most]:
+        amount = value_range([count for _, count in fewer])
+        text += f", and {amount} with {strategies_text([result for result, _ in fewer], compared)}"
+    return text
+
+
+def description(lines: Sequence[WaitLine], group: Group | None) -> Iterator[str]:
+    """Yield a sentence with the numbers of each line."""
+    for line in lines:
+        time_text = line.result.facts.time_text
+        waits = line.summary
+        numbers = (
+            f"the median wait{f' for {group.name}' if group else ''} was {time_text(waits.median)},"
+            f" the 95th percentile {line.p95_text}, and the longest {time_text(waits.longest)}"
+        )
+        if not waits.count:
+            numbers = f"none of {tasks_of(group) if group else 'the tasks'} started"
+        warning = f" ({line.warning})" if line.warning else ""
+        yield f"With {quoted(line.result.name)}, {numbers}{warning}."
+
+
+def _within(measure: Measure, result: Result) -> str:
+    time = measure.text(result)
+    return "immediately" if time == duration(0) else f"within {time}"
+
+
+def _contrast(results: Sequence[Result], measure: Measure, compared: int) -> str:
+    """Return the shortest waits and the longest, or "" unless they differ by more than noise and chance."""
+
+    def is_ahead(result: Result, other: Result) -> bool:
+        if is_random([result, other]):
+            return clear_lead(result, other, [measure]) is not None
+        return measure.beats(result, other)
+
+    complete = [result for result in results if result.complete]
+    slowest = max(results, key=measure.value)
+    fastest = min(complete, key=measure.value, default=slowest)
+    if not is_ahead(fastest, slowest):
+        return ""
+    leaders = [result for result in complete if not is_ahead(fastest, result)]
+    limit = _within(measure, max(leaders, key=measure.value))
+    rival = f"{measure.text(slowest)} with {quoted(slowest.name)}"
+    link = "but took up to" if limit == "immediately" else "versus"
+    return f"{limit} with {strategies_text(leaders, compared)}, {link} {rival}"
+
+
+def _stalled_title(stalled: Sequence[WaitLine], compared: int, group: Group | None) -> str:
+    counts = [(line.result, line.never_started) for line in stalled]
+    most = max(count for _, count in counts)
+    amount = f"{most:,} of the {tasks_of(group).removeprefix('the ')}" if group else plural(most, "task")
+    return f"{amount} {_never_started([line.result for line in stalled])}{where_missing(counts, compared)}"
+
+
+def _never_started(results: Sequence[Result]) -> str:
+    is_unsure = any(has_unseen_tasks(result.facts) for result in results)
+    return "had no recorded start" if is_unsure else "never started"

@@ -1,0 +1,152 @@
+"""Decide what a load chart shows, whatever its form and size: rows, time axis, numbers per run, and caption."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from matplotlib.axes import Axes
+
+from labkit.base.words import duration, plural
+from labkit.charts.drawing.caption import setup_of
+from labkit.charts.drawing.chart import Style
+from labkit.charts.drawing.chart_input import worker_names
+from labkit.charts.drawing.time_scale import TimeScale
+from labkit.charts.worker_loads import loads_peaks
+from labkit.charts.worker_loads.loads_contrast import teams_differ
+from labkit.charts.worker_loads.loads_findings import peak_load
+from labkit.charts.worker_loads.loads_run import RunLoads, until
+from labkit.charts.worker_loads.loads_team import Team
+from labkit.loads.curve import Period, merged
+from labkit.loads.rows import Row, queue_rows
+from labkit.results.phrases import factor_text
+
+NAME_WIDTH = 1.6  # inches
+MAX_COLUMNS = 6  # panels side by side
+
+
+class Form(Protocol):
+    """A way to draw the ``Content``. Lengths are in inches, and heights are those of one panel.
+
+    Attributes:
+        scale_name: What the first entries of the legend measure, or "" if they aren't a scale.
+        legend: The marks to explain.
+        unit: The label of the y-axis, or "".
+        numbers: Numbers to write below the panels, one for each run, by their label.
+        min_height: The height below which the form can't be read.
+        usual_height: The height that the form gets, even if that makes the chart taller than a screen.
+        ample_height: The height that it gets as far as the chart still fits.
+        names_width: The room that it needs to the left of a panel.
+        totals_width: The room that it needs to the right, once it has been laid out.
+    """
+
+    scale_name: str
+    legend: list[Style]
+    unit: str
+    numbers: dict[str, list[str]]
+    min_height: float
+    usual_height: float
+    ample_height: float
+    names_width: float
+    totals_width: float
+
+    def lay_out(self, height: float, width: float) -> None:
+        """Fit the rows into this height. The width includes any totals."""
+
+    def draw(self, axes: Axes, index: int, width: float, *, has_y_axis: bool) -> None:
+        """Draw the run with this index, so that the time axis is ``width`` long."""
+
+
+class Content:
+    """The runs of a load chart, with the same rows and the same time axis.
+
+    Attributes:
+        workers: The workers of all runs.
+        queue_rows: For each run, the rows above the workers.
+        ends: For each run, where to mark its end, if anywhere.
+        stops: For each run, the time until which it is drawn.
+        seconds: The length of the time axis.
+        teams: Each run's team, if any run had a scaler.
+    """
+
+    def __init__(self, runs: Sequence[RunLoads]) -> None:
+        self.runs = runs
+        names = [[*run.series.workers, *run.really_held] for run in runs]
+        self.workers = worker_names([run.run for run in runs], names)
+        self.queue_rows = queue_rows([run.series for run in runs])
+        self.time_scale = TimeScale(run.facts for run in runs)
+        self.ends = [run.end if len(runs) > 1 else None for run in runs]
+        self.stops = [_stop(run, end) for run, end in zip(runs, self.ends, strict=True)]
+        self.seconds = max(self.stops) or 1.0
+        for index, run in enumerate(runs):
+            # If the API stopped responding, the last sample isn't the end of the run.
+            if self.ends[index] is None and (run.run.loads.problem or not run.series.duration):
+                self.stops[index] = self.seconds
+        self.teams: list[Team] = []
+        if any(run.facts.scaling is not None for run in runs):
+            self.teams = [Team(run.run, stop) for run, stop in zip(runs, self.stops, strict=True)]
+
+    def rows(self, index: int) -> list[Row]:
+        """Return all the rows of one run, from the top."""
+        return [*self.queue_rows[index], *map(self.runs[index].row, self.workers)]
+
+    def gaps(self, index: int, row: Row) -> list[Period]:
+        """Return when the API had no number for a row, although its worker or queue may have been there."""
+        run = self.runs[index]
+        stop = self.stops[index]
+        if not row.held and not row.ready:
+            was_there = row.name in run.facts.workers if row.kind == "worker" else not run.series.times
+            return [(0.0, stop)] if was_there and run.facts.scaling is None else []
+        is_gone = any(curve.gone_at is not None or curve.absences for curve in row.held)
+        afterward = [] if is_gone else [(run.series.duration, stop)]
+        return until(merged([*row.gaps, *afterward]), stop)
+
+    def peaks(self) -> dict[str, list[str]]:
+        """Return each run's highest load, if there are several runs."""
+        if len(self.runs) == 1:
+            return {}
+        return {"peak load": [_peak_label(run) for run in self.runs]}
+
+    def costs(self) -> dict[str, list[str]]:
+        """Return each run's cost and wait, if the teams differ."""
+        if not teams_differ(self.runs):
+            return {}
+        waits = [run.wait_95 for run in self.runs]
+        return {
+            "worker-seconds": [f"{run.worker_seconds:,.12g}" for run in self.runs],
+            "p95 wait": ["?" if wait is None else duration(wait) for wait in waits],
+        }
+
+    def setup(self) -> list[str]:
+        """Return the phrases of the caption that describe the runs."""
+        phrases = setup_of([run.facts for run in self.runs])
+        if self.workers and not any(run.facts.workers for run in self.runs):
+            phrases.append(plural(len(self.workers), "worker"))
+        return phrases
+
+    def sources(self) -> list[str]:
+        """Return the phrases of the caption that say where the numbers come from."""
+        seconds = round(max(run.series.lag.gauges for run in self.runs))
+        factor = self.time_scale.factor
+        lag = f"{seconds} s{self.time_scale.real_time}"
+        if factor != 1:
+            lag = f"{duration(seconds * factor)} at {factor_text(factor)} speed"
+        source = f"Source: management API, lag up to {lag}"
+        if not all(run.series.ready_from_api for run in self.runs if run.series.times):
+            source += "; ready from AMQP"
+        if self.costs():
+            return [source, "workers and waits: the lab's record"]
+        return [source, "workers: the lab's record"] if self.teams else [source]
+
+
+def _peak_label(run: RunLoads) -> str:
+    if run.really_held:
+        return f"held {max(map(run.held_peak, run.really_held)):,}"
+    return "auto-ack" if run.automatic else loads_peaks.label(peak_load(run))
+
+
+def _stop(run: RunLoads, end: float | None) -> float:
+    if end is not None:
+        return max(end, run.last_report)
+    held_until = (steps[-1].end for steps in run.really_held.values() if steps)
+    return max([run.series.duration, *held_until])

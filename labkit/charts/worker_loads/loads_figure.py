@@ -1,0 +1,261 @@
+"""Put the panels of a load chart side by side, on a chart of the lab's or on the caller's axes. Lengths are in inches.
+
+The chart is laid out by hand, because the rows depend on the room that is left, and because a layout engine would take
+longer than drawing does.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Any
+
+from matplotlib.axes import Axes
+from matplotlib.collections import LineCollection
+from matplotlib.transforms import ScaledTranslation
+
+from labkit.charts.drawing.caller_axes import CallerAxes
+from labkit.charts.drawing.caption import SEPARATOR, caption_lines
+from labkit.charts.drawing.chart import PAD, Chart, Size, Style
+from labkit.charts.drawing.colours import GREY, INK
+from labkit.charts.drawing.look import Look
+from labkit.charts.drawing.text_metrics import fit, names_in, width_of
+from labkit.charts.worker_loads.loads_areas import Areas, suits_areas
+from labkit.charts.worker_loads.loads_content import MAX_COLUMNS, Content, Form
+from labkit.charts.worker_loads.loads_heatmap import HeatMap
+
+FORMS: dict[str, type[Areas | HeatMap]] = {"areas": Areas, "heatmap": HeatMap}
+MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
+MIN_PANEL_WIDTH = 0.9
+MAX_GROWTH = 1.04  # which brings a comparison's compact chart to 400 pixels
+SCREEN_HEIGHT = 5.8  # a taller chart wouldn't fit in a notebook on a 720-pixel screen
+LEGEND: dict[str, Any] = {
+    "frameon": False, "borderpad": 0, "borderaxespad": 0, "handlelength": 1.0, "handleheight": 0.9,
+    "handletextpad": 0.35, "columnspacing": 0.8, "labelspacing": 0.1,
+}  # fmt: skip
+LEGEND_LINE = 1.12  # lines of text
+RULE_WIDTH = 2.5  # points
+RULE_LABEL = "_strategy"
+HEADING_PAD = 0.07
+COLUMN_GAP = 0.14
+LINE_GAP = 0.06
+
+
+class LoadChart(Chart):
+    """A chart that gives its panels all the room between the title and the lines for the legend and the caption."""
+
+    _max_large_lines = 1
+
+    def fill(
+        self,
+        content: Content,
+        headings: Sequence[str],
+        *,
+        style: str | None = None,
+        colors: Sequence[str] = (),
+        workload: str = "",
+    ) -> Chart:
+        """Draw the runs below these ``headings``, in the given ``style`` or else the one that suits them."""
+        self.set_layout_engine("none")
+        look = self.look
+        form = FORMS[style or _suitable_style(content)](content, look, compact=self.compact)
+        # The text beside a compact chart gives the setup.
+        caption = content.sources() if self.compact else [workload, *content.setup(), *content.sources()]
+        footer = self._add_footer(form, caption)
+        header = LINE_GAP
+        if self.get_suptitle():
+            lines = self._heading.get_text().count("\n") + 1
+            header = PAD + LINE_GAP + lines * 1.2 * float(self._heading.get_fontsize()) / 72
+        grid = _Grid(form, look, headings, self.get_figwidth())
+        grid.fit_height(header + footer, self._max_height, self._figsize)
+        self.require_room(grid.has_room)
+        self.set_figheight(grid.figure_height)
+        if self.get_suptitle():
+            self._heading.set_y(1 - 0.7 * PAD / grid.figure_height)
+        for index, heading in enumerate(grid.headings):
+            axes = self._add_panel(grid.place(index, footer))
+            has_y_axis = index % grid.columns == 0
+            _set_time_axis(axes, content, grid.width, 0, look)
+            form.draw(axes, index, grid.width, has_y_axis=has_y_axis)
+            if not has_y_axis:
+                axes.set_yticks([])
+            # With fixed positions, matplotlib doesn't measure every tick to place these.
+            heading_style = look.tight_text_style(weight=grid.heading_weight)
+            axes.set_title(heading, loc="left", y=1, pad=72 * grid.heading_pad, **heading_style)
+            if colors:
+                _underline_heading(axes, colors[index], grid.heading_pad)
+            axes.xaxis.set_label_coords(0.5, -0.1)
+            axes.yaxis.set_label_coords((PAD / 2 + look.line - grid.left) / grid.width, 0.5)
+            self._write_numbers(form.numbers, index, grid, footer)
+        self.axes[0].set_ylabel(form.unit, **look.tight_text_style(color=GREY))
+        return self
+
+    def _add_panel(self, place: tuple[float, float, float, float]) -> Axes:
+        axes = self.add_axes(place, facecolor="none")
+        axes.spines[:].set_visible(False)
+        axes.tick_params(axis="x", length=3, pad=2, labelsize=self.look.size, colors=GREY)
+        axes.tick_params(axis="x", labelfontfamily=list(self.look.font))
+        return axes
+
+    def _write_numbers(self, numbers: dict[str, list[str]], index: int, grid: _Grid, footer: float) -> None:
+        """Write a run's numbers below its panel, with their labels at the start of each tier."""
+        left, bottom, _, _ = grid.place(index, footer)
+        left *= self.get_figwidth()
+        for line, (label, values) in enumerate(numbers.items(), 1):
+            height = bottom * grid.figure_height - LINE_GAP - (line + 1) * self.look.line
+            style = self.look.tight_text_style(va="bottom", transform=self.dpi_scale_trans)
+            self.text(left, height, values[index], weight="bold", **style)
+            if index % grid.columns == 0:
+                self.text(left - PAD, height, label, ha="right", **style)
+
+    def _add_footer(self, form: Form, caption: Sequence[str]) -> float:
+        """Add the legend above the caption, or beside it if both fit on one line, and return their height."""
+        look = self.look
+        room = self.get_figwidth() - 2 * PAD
+        heading = [Style(f"{form.scale_name}:", "none", edge="none")] if form.scale_name else []
+        legend_lines = _legend_lines([*heading, *form.legend], room, look)
+        text_lines = caption_lines(caption, room / look.zoom)
+        style = look.tight_text_style(color=GREY, va="bottom", transform=self.dpi_scale_trans)
+        bottom = LINE_GAP
+        taken = _legend_width(legend_lines[-1], look) if legend_lines else 0.0
+        if len(text_lines) == 1 and taken + width_of(text_lines[0], look.size) <= room and legend_lines:
+            self.text(PAD + room, bottom, text_lines[0], ha="right", **style)
+        else:
+            for text in reversed(text_lines):
+                self.text(PAD, bottom, text, **style)
+                bottom += look.line
+        for styles in reversed(legend_lines):
+            # An entry without a mark heads the line, and starts where the other lines do.
+            indent = (LEGEND["handlelength"] + LEGEND["handletextpad"]) * look.size / 72
+            self.legend(
+                handles=[style.in_key() for style in styles],
+                ncols=len(styles),
+                loc="lower left",
+                bbox_to_anchor=(PAD - indent if styles[0] in heading else PAD, bottom),
+                bbox_transform=self.dpi_scale_trans,
+                labelcolor=INK,
+                prop={"family": list(look.font), "size": look.size},
+                **LEGEND,
+            )
+            bottom += LEGEND_LINE * look.line
+        return bottom + LINE_GAP / 2
+
+
+def draw_on(surface: CallerAxes, content: Content, headings: Sequence[str], style: str | None) -> CallerAxes:
+    """Draw each run on one of the caller's axes."""
+    surface.require_own_rows(are_alike=True)
+    look = surface.look
+    panels = surface.panels()
+    form: Form = FORMS[style or _suitable_style(content)](content, look)
+    surface.footnote(f"{SEPARATOR.join(content.sources())}.")
+    surface.footnote(form.scale_name and f"Color: {form.scale_name.lower()}.")
+    surface.key(form.legend)
+    panels[0].name_y(form.unit.capitalize())
+    for panel, heading in zip(panels, headings, strict=True):
+        panel.head(heading)
+        panel.foot("Time")
+        # This label reserves the room for the real ones, which depend on the height that is left.
+        panel.name_rows([0], ["0" * math.ceil(form.names_width / width_of("0", look.size))])
+    surface.arrange()
+    form.lay_out(*(look.zoom * min(panel.inches[side] for panel in panels) for side in (1, 0)))
+    for index, panel in enumerate(panels):
+        width = look.zoom * panel.inches[0] - form.totals_width
+        _set_time_axis(panel, content, width, form.totals_width, look)
+        form.draw(panel, index, width, has_y_axis=True)
+    return surface
+
+
+def _underline_heading(axes: Axes, color: str, pad: float) -> None:
+    """Draw a rule in the strategy's color, in the ``pad`` between a panel and its heading."""
+    place = axes.transAxes + ScaledTranslation(0, pad / 4, axes.figure.dpi_scale_trans)
+    rule = LineCollection(
+        [[(0, 1), (1, 1)]], colors=color, linewidth=RULE_WIDTH, transform=place, clip_on=False
+    )
+    rule.set(label=RULE_LABEL, zorder=3)
+    axes.add_collection(rule, autolim=False)
+
+
+def _suitable_style(content: Content) -> str:
+    return "areas" if suits_areas(content) else "heatmap"
+
+
+def _set_time_axis(axes: Axes, content: Content, width: float, inset: float, look: Look) -> None:
+    """Make the time axis ``width`` long, and leave ``inset`` free at its right."""
+    content.time_scale.set_spaced_ticks(axes, content.seconds, width, look.size)
+    axes.set_xlim(0, content.seconds * (width + inset) / width)
+
+
+def _legend_lines(styles: Sequence[Style], room: float, look: Look) -> list[list[Style]]:
+    lines: list[list[Style]] = []
+    for style in styles:
+        if not lines or _legend_width([*lines[-1], style], look) > room:
+            lines.append([])
+        lines[-1].append(style)
+    return lines
+
+
+def _legend_width(styles: Sequence[Style], look: Look) -> float:
+    spacing: float = LEGEND["handlelength"] + LEGEND["handletextpad"] + LEGEND["columnspacing"]
+    return sum(width_of(style.label, look.size) + spacing * look.size / 72 for style in styles)
+
+
+def _wrapped(headings: Sequence[str], width: float) -> tuple[list[str], str, bool]:
+    """Return the headings with line breaks, their font weight, and whether all are whole, which is preferred."""
+    for weight, max_lines in (("bold", 2), ("normal", 4)):
+        wrapped = [fit(heading, width, bold=weight == "bold") for heading in headings]
+        whole = {" ".join(lines): "\n".join(lines) for lines in wrapped if len(lines) <= max_lines}
+        if whole.keys() >= set(headings):
+            return [whole[heading] for heading in headings], weight, True
+    short = names_in(headings, width)
+    return [whole.get(heading, other) for heading, other in zip(headings, short, strict=True)], weight, False
+
+
+class _Grid:
+    """The size and the places of the panels. They take a second tier if they'd be too narrow for their headings."""
+
+    def __init__(self, form: Form, look: Look, headings: Sequence[str], figure_width: float) -> None:
+        self._form = form
+        self._look = look
+        self._figure_width = figure_width
+        labels_width = max((width_of(label, look.size) + PAD for label in form.numbers), default=0.0)
+        self.left = PAD + max(form.names_width + (look.line if form.unit else 0.0), labels_width)
+        fewest = math.ceil(len(headings) / MAX_COLUMNS)
+        for tiers in range(fewest, fewest + 1 + (len(headings) > 4)):
+            self._tiers = tiers
+            self.columns = math.ceil(len(headings) / tiers)
+            self.width = (figure_width - self.left - PAD + COLUMN_GAP) / self.columns - COLUMN_GAP
+            room = max(self.width + COLUMN_GAP / 3, 0.1) / look.zoom
+            self.headings, self.heading_weight, are_whole = _wrapped(headings, room)
+            if are_whole:
+                break
+        self.heading_pad = HEADING_PAD * look.zoom
+        self._above = look.line * max(len(heading.splitlines()) for heading in self.headings)
+        self._below = look.line * (1 + len(form.numbers)) + LINE_GAP * (2 if form.numbers or tiers > 1 else 1)
+
+    def fit_height(self, frame: float, max_height: float, figsize: Size | None) -> None:
+        """Set the heights, in a figure whose title and footer take the height ``frame``."""
+        form = self._form
+        around = frame + self._tiers * (self._above + self._below)
+        if figsize:
+            self.height = max((figsize[1] - around) / self._tiers, self._look.line)
+            self.figure_height = figsize[1]
+            form.lay_out(self.height, self.width)
+        else:
+            room = (max_height - around) / self._tiers
+            growth = min(MAX_GROWTH, SCREEN_HEIGHT - max_height) / self._tiers
+            form.lay_out(max(room, form.usual_height), self.width)
+            share = len(self.headings) * (self.width - form.totals_width) / self._figure_width
+            for_share = around * MIN_AXES_SHARE / max(share - MIN_AXES_SHARE * self._tiers, 0.01)
+            self.height = max(room, form.usual_height, min(max(for_share, form.ample_height), room + growth))
+            self.figure_height = around + self._tiers * self.height
+            form.lay_out(self.height, self.width)
+        self.width -= form.totals_width
+        self.has_room = self.height >= form.min_height and self.width >= MIN_PANEL_WIDTH * self._look.zoom
+
+    def place(self, index: int, footer: float) -> tuple[float, float, float, float]:
+        """Return a panel's left, bottom, width and height, as fractions of the figure."""
+        tier, column = divmod(index, self.columns)
+        left = self.left + column * (self.width + COLUMN_GAP)
+        bottom = footer + self._below + (self._tiers - 1 - tier) * (self._above + self.height + self._below)
+        width = self._figure_width
+        return left / width, bottom / self.figure_height, self.width / width, self.height / self.figure_height

@@ -1,0 +1,85 @@
+"""Define the marks that both forms of the load chart use, and draw those that are the same in both."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from matplotlib.artist import Artist
+from matplotlib.axes import Axes
+from matplotlib.collections import LineCollection, PolyCollection
+from matplotlib.lines import Line2D
+
+from labkit.charts.drawing import colours
+from labkit.charts.drawing.chart import Style
+from labkit.charts.drawing.colours import INK, LIGHT_BLUE, OCHRE, PAPER, SHADE
+from labkit.charts.drawing.look import Look
+from labkit.charts.timelines.timeline_styles import CROSS
+from labkit.loads.curve import Step
+
+Shape = list[tuple[float, float]]
+
+OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
+END_LINE: dict[str, Any] = {"linestyle": (0, (1, 1.2)), "linewidth": 1.6}
+MIN_EXPLAINED = 0.3  # seconds; a shorter period is too narrow to need a legend
+VEIL_OPACITY = 0.65
+
+
+@dataclass(frozen=True)
+class _EndStyle(Style):
+    def in_key(self) -> Artist:
+        return Line2D([], [], color=self.colour, label=self.label, **END_LINE)
+
+
+READY = Style("ready", LIGHT_BLUE, edge=colours.READY)
+NO_DATA = Style("no data", "none", "///", edge=SHADE)
+BRIEF = Style("brief tasks", "none", "....", edge=OCHRE)
+REALLY_HELD = Style("really held (the lab's record)", "none", edge=INK)
+RUN_ENDED = _EndStyle("run ended", INK)
+RUN_ENDED_BEFORE_REPORTS = _EndStyle("run ended (faded: API lag)", INK)
+
+
+def end_styles(ends: Sequence[float | None], stops: Sequence[float]) -> list[Style]:
+    """Return the legend's entry for ``mark_end``, if any run has an end."""
+    delays = [stop - end for end, stop in zip(ends, stops, strict=True) if end]
+    if not delays:
+        return []
+    return [RUN_ENDED_BEFORE_REPORTS if max(delays) >= MIN_EXPLAINED else RUN_ENDED]
+
+
+def mark_end(axes: Axes, time: float, stop: float) -> None:
+    """Draw the line at which a run ended, and fade what the API went on reporting until ``stop``."""
+    bottom, top = axes.get_ylim()
+    if stop > time:
+        late = [(time, bottom), (stop, bottom), (stop, top), (time, top)]
+        veil = PolyCollection(
+            [late], color=PAPER, linewidth=1.5, alpha=VEIL_OPACITY, zorder=2.4, clip_on=False
+        )
+        axes.add_collection(veil, autolim=False)
+    line = LineCollection([[(time, bottom), (time, top)]], colors=INK, label=RUN_ENDED.label, **END_LINE)
+    line.set(zorder=2.5, clip_on=False)
+    axes.add_collection(line, autolim=False)
+
+
+def mark_crosses(axes: Axes, points: Sequence[tuple[float, float]], size: float, look: Look) -> None:
+    """Draw a cross of ``size`` inches at each point."""
+    if points:
+        times, heights = zip(*points, strict=True)
+        style = {**CROSS, "markersize": 72 * size / look.zoom, "markeredgewidth": OUTLINE}
+        axes.plot(times, heights, zorder=3, clip_on=False, scalex=False, scaley=False, **style)
+
+
+def outlines(steps: Iterable[Step], base: float, unit: float, min_height: float = 0) -> list[Shape]:
+    """Return the outline of each stretch of steps above zero. ``unit`` is the signed height of one message."""
+    shapes: list[Shape] = []
+    for start, end, value in steps:
+        if not value:
+            continue
+        if shapes and shapes[-1][-1][0] == start:
+            shapes[-1].pop()
+        else:
+            shapes.append([(start, base)])
+        top = base + max(value * unit, min_height, key=abs)
+        shapes[-1] += [(start, top), (end, top), (end, base)]
+    return shapes

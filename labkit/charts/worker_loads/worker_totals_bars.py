@@ -1,0 +1,187 @@
+"""Draw a count for each worker: a row of bars for each strategy, all on one scale."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from itertools import groupby
+
+from matplotlib.collections import PolyCollection
+
+from labkit.charts.drawing.chart import LABEL_GAP, Chart, Panel, Style
+from labkit.charts.drawing.chart_input import value_range, worker_names
+from labkit.charts.drawing.colours import ALARM, GREY, INK, PALE, PAPER, TROUBLE
+from labkit.charts.drawing.comparison_frame import TWO_LINES, missing_label, row_names
+from labkit.charts.drawing.strategy_lines import run_colors
+from labkit.charts.drawing.text_metrics import SMALL, names_in, width_of
+from labkit.charts.worker_loads.worker_totals import WorkerTotals, shared_speeds
+from labkit.results.comparison import Comparison
+
+CRASHED = Style("crashed", TROUBLE, marker="X")
+BAR_SHARE = 0.82  # of a worker's place in a row
+TALLEST_BAR = 0.86  # of a row's height
+MAX_ROOMY_ROWS = 8  # strategies for which a full-size chart grows taller
+NUMBERED_PREFIX = "worker-"
+
+# All in inches
+ROW_HEIGHT = 1.1
+ROOMY_ROW_HEIGHT = 0.55
+MIN_ROW_HEIGHT = 0.44  # a number fits either into a bar or above it
+NUMBER_HEIGHT = 0.21
+MAX_BAR_WIDTH = 0.9
+SIDE_MARGINS = 0.5
+MAX_NAME_WIDTH = 1.2
+
+
+def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotals], heading: str) -> Chart:
+    """Fill a framed chart, and return it. Bars that are too narrow for a number get a range at the end of the row."""
+    speeds = shared_speeds(totals)
+    workers = worker_names([team.run for team in totals], [team.counts for team in totals])
+    workers.sort(key=lambda name: -speeds.get(name, 0.0))
+    top = max([1, *(count for team in totals for count in team.known.values())])
+    names = row_names(comparison, TWO_LINES, compact=chart.compact)
+    room = chart.width - SIDE_MARGINS - _widest(names)
+    missing = ["" if result.complete else missing_label(result) for result in comparison]
+    has_numbers = BAR_SHARE * (room - _widest(missing)) / len(workers) >= width_of(f"{top:,}") + LABEL_GAP / 2
+    ranges = ["" if has_numbers else _range(team) for team in totals]
+    notes_width = _widest([*missing, *ranges])
+    place_width = (room - notes_width) / len(workers)
+    chart.require_room(room - notes_width >= MAX_NAME_WIDTH)
+
+    if deaths := {word for team in totals for word in team.deaths.values()}:
+        chart.key([replace(CRASHED, label=" or ".join(sorted(deaths)))])
+    (panel,) = chart.panels()
+    pitch = top / TALLEST_BAR
+    floors = [pitch * row for row in reversed(range(len(totals)))]
+    panel.set(xlim=(0, room / place_width), ylim=(0, pitch * len(totals)))
+    panel.spines[:].set_visible(False)
+    panel.name_rows([floor + top / 2 for floor in floors], names, linespacing=1.0)
+    label = _name_workers(panel, workers, speeds, place_width)
+    panel.head(heading, room, fontsize=SMALL)
+    panel.foot(label, room)
+    is_tight = chart.compact or len(totals) > MAX_ROOMY_ROWS
+    min_row_height = MIN_ROW_HEIGHT if is_tight else ROOMY_ROW_HEIGHT
+    chart.arrange(ROW_HEIGHT * len(totals), min_row_height * len(totals))
+
+    tasks_per_inch = pitch * len(totals) / panel.inches[1]
+    half_width = min(BAR_SHARE, MAX_BAR_WIDTH / place_width) / 2
+    middles = {name: place + 0.5 for place, name in enumerate(workers)}
+    colors = run_colors([result.run for result in comparison])
+    for row, (team, floor) in enumerate(zip(totals, floors, strict=True)):
+        _draw_row(panel, team, middles, floor, half_width, colors[row])
+        if has_numbers:
+            for name, count in team.counts.items():
+                _write_count(panel, count, middles[name], floor, NUMBER_HEIGHT * tasks_per_inch)
+        if team.deaths:
+            # Beside the bar, the cross doesn't cover the number.
+            places = [middles[name] + (half_width if has_numbers else 0) for name in team.deaths]
+            _mark_crashes(panel, places, floor)
+        _write_notes(panel, len(workers), floor + top / 2, ranges[row], missing[row])
+    return chart
+
+
+def _widest(texts: Sequence[str]) -> float:
+    """Return the inches that the widest line needs, including a gap; 0 if there is no text."""
+    return max((width_of(line) + LABEL_GAP for text in texts for line in text.splitlines()), default=0.0)
+
+
+def _range(team: WorkerTotals) -> str:
+    counts = list(team.known.values())
+    if len(counts) < len(team.counts):
+        return f"{len(team.counts) - len(counts):,} unknown"
+    return f"{value_range(counts)} each" if counts else ""
+
+
+def _name_workers(panel: Panel, workers: Sequence[str], speeds: Mapping[str, float], width: float) -> str:
+    """Label the workers' places, which are ``width`` inches wide, and return what the labels need to be understood."""
+    labels = list(workers)
+    meaning = ""
+    if _widest(labels) > width:
+        if all(name.startswith(NUMBERED_PREFIX) for name in workers):
+            labels = [name.removeprefix(NUMBERED_PREFIX) for name in workers]
+            meaning = "Worker number"
+        labels = names_in(labels, max(MAX_NAME_WIDTH, width - LABEL_GAP))
+    if speeds:
+        labels = [f"{label}\n{speeds[name]:.3g}×" for label, name in zip(labels, workers, strict=True)]
+        if _widest(labels) > width:
+            _name_speeds(panel, [speeds[name] for name in workers], width)
+            return "Workers by speed, fastest first"
+        meaning = f"{meaning or 'Worker'} and speed"
+    step = math.ceil(_widest(labels) / width)
+    # A label mustn't reach beyond the last bar.
+    places = range(0, len(workers) - step // 2, step)
+    panel.set_xticks([place + 0.5 for place in places], [labels[place] for place in places], parse_math=False)
+    return meaning
+
+
+def _name_speeds(panel: Panel, speeds: Sequence[float], width: float) -> None:
+    """Label each group of equally fast workers, as far as there is room."""
+    ticks = {}
+    start = 0
+    free_from = -math.inf
+    for speed, group in groupby(speeds):
+        size = len(list(group))
+        label = f"{speed:.3g}×"
+        middle = start + size / 2
+        reach = _widest([label]) / width / 2
+        if middle - reach >= free_from:
+            ticks[middle] = label
+            free_from = middle + reach
+        if start and size > 1:
+            panel.axvline(start, color=PALE, linewidth=1, zorder=0)
+        start += size
+    panel.set_xticks(list(ticks), list(ticks.values()))
+
+
+def _draw_row(
+    panel: Panel,
+    team: WorkerTotals,
+    middles: Mapping[str, float],
+    floor: float,
+    half_width: float,
+    color: str,
+) -> None:
+    """Draw a run's bars on a line, which is missing where the run didn't have the worker."""
+    bars = []
+    for name, count in team.known.items():
+        left = middles[name] - half_width
+        right = middles[name] + half_width
+        bars.append([(left, floor), (left, floor + count), (right, floor + count), (right, floor)])
+    panel.add_collection(PolyCollection(bars, facecolors=color, linewidths=0), autolim=False)
+    starts = [middles[name] - 0.5 for name in team.counts]
+    ends = [start + 1 for start in starts]
+    panel.hlines([floor] * len(starts), starts, ends, GREY, linewidth=1, clip_on=False)
+
+
+def _write_count(panel: Panel, count: int | None, middle: float, floor: float, text_height: float) -> None:
+    """Write a count into the top of its bar, or above a bar that is too short."""
+    text = "?" if count is None else f"{count:,}"
+    height = count or 0
+    if height >= text_height:
+        panel.write(middle, floor + height - text_height / 2, text, ha="center", color=PAPER)
+    else:
+        panel.write(middle, floor + height + text_height / 2, text, ha="center", color=INK)
+
+
+def _mark_crashes(panel: Panel, places: Sequence[float], floor: float) -> None:
+    panel.plot(
+        places,
+        [floor] * len(places),
+        linestyle="",
+        marker=CRASHED.marker,
+        markersize=13,
+        color=CRASHED.colour,
+        markeredgecolor=PAPER,
+        clip_on=False,
+        zorder=4,
+    )
+
+
+def _write_notes(panel: Panel, x: float, y: float, counts: str, missing: str) -> None:
+    """Write a row's range of counts and its missing tasks after its last bar."""
+    shift = NUMBER_HEIGHT / 2 if counts and missing else 0.0
+    if counts:
+        panel.label(x, y, counts, up=shift)
+    if missing:
+        panel.label(x, y, missing, up=-shift, color=ALARM)
