@@ -10,7 +10,7 @@ from labkit import tasks
 from labkit.errors import LabError, SavedRunError
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads, Sample
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 @pytest.fixture(scope="module")

@@ -29,7 +29,7 @@ from labkit.errors import (
 from labkit.lab import Lab, completion
 from labkit.ledger import Ledger
 from labkit.management import http_client
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 LONG = "x" * 300  # longer than a name may be in AMQP

@@ -28,7 +28,7 @@ ANYTHING = (
         "teaching/classroom/management_proxy.py",
         "teaching/classroom/teacher_page.py",
         "pytest_plugin.py",
-        "results/run.py",  # the causes are needed only for an explanation
+        "results/one_run/run.py",  # the causes are needed only for an explanation
     ),
     *("lab/lab.py", "lab/open_taps.py"),  # comparisons and taps, which most scripts don't use
     "loads/loads.py",  # its DataFrame

@@ -18,7 +18,7 @@ from labkit.alerts.queue_activity import FAMILIES
 from labkit.exercises.lesson_08.real_prometheus import rule_file
 from labkit.judge import TRIALS, Finding, Judgement, Verdict
 from labkit.plan import plan
-from labkit.results import measures
+from labkit.results.ranking import measures
 from labkit.tasks.reading.attributes import USUAL_NAMES
 from labkit.tasks.reading.column_names import NAMES, Role
 from labkit.tools.diagnosis import (

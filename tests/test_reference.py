@@ -10,7 +10,7 @@ from support.terminal import ROOT
 from labkit import Strategy, tasks
 from labkit.charts.timelines.timeline_styles import STYLES
 from labkit.compare import turns
-from labkit.results import measures
+from labkit.results.ranking import measures
 
 FOLDER = ROOT / "docs" / "reference"
 

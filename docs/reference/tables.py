@@ -18,7 +18,7 @@ from labkit.compare import support_table
 from labkit.compare.strategy import named_strategies
 from labkit.compare.support import combinations
 from labkit.ledger.events import Counts
-from labkit.results.strategy_result import Result
+from labkit.results.ranking.strategy_result import Result
 from labkit.tasks.reading.attributes import PRIORITY_WORDS
 from labkit.tasks.workloads import WORKLOADS
 

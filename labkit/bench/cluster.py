@@ -11,8 +11,8 @@ from labkit.compare.strategy import QueueType
 from labkit.errors import NotOurBrokerError
 from labkit.exercises.lesson_09 import rate
 from labkit.lab import Lab
-from labkit.results.failover import Failover
-from labkit.results.run import Run
+from labkit.results.one_run.failover import Failover
+from labkit.results.one_run.run import Run
 
 NODES = 3
 QUEUES: dict[str, tuple[QueueType, int]] = {

@@ -12,7 +12,7 @@ from labkit.bench.overhead import WORKERS, filled_ledger
 from labkit.bench.results import Measure, Ratio, Section
 from labkit.compare import simulate
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 TASKS = 100_000
 FACTOR = 10

@@ -11,7 +11,7 @@ from labkit.bench.results import Measure, Section
 from labkit.compare import SCENARIOS, STRATEGIES, Result, Scenario, Strategy, simulate
 from labkit.compare.scaling.strategy import Autoscale
 from labkit.lab import Lab
-from labkit.results.measures import TOTAL_TIME, WAIT_95, task_measure
+from labkit.results.ranking.measures import TOTAL_TIME, WAIT_95, task_measure
 
 RANDOM_WORKLOADS = 20
 ARRIVAL_TIME = 6.0  # seconds in which a random workload's tasks arrive, on average

@@ -37,7 +37,7 @@ def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:
 
 def print_results(comparison: Comparison, *, details: bool = False) -> None:
     """Print the verdict and its key rows; with ``details``, the whole table and the meaning of each row."""
-    from labkit.results.comparison_layout import summary
+    from labkit.results.comparisons.comparison_layout import summary
 
     width = shutil.get_terminal_size().columns
     if not details:

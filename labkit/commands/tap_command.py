@@ -222,7 +222,7 @@ def _checked_path(save: Path | None) -> Path:
 def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str]) -> int:
     """Save the run, then draw its chart; return the exit status, which is 1 if the record is incomplete."""
     from labkit.base.words import some
-    from labkit.results.run import Run, warning
+    from labkit.results.one_run.run import Run, warning
 
     if ledger.gaps and not len(ledger):
         say_if_possible(f" [!] No run was saved. {warning(ledger.counts())}")

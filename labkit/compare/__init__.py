@@ -27,7 +27,7 @@ from labkit.compare.scenarios import SCENARIOS, Scenario
 from labkit.compare.simulation import simulate
 from labkit.compare.strategy import STRATEGIES, TYPES, Strategy
 from labkit.lab.fault_schedule import Fault
-from labkit.results.comparison import Comparison, Result
+from labkit.results.comparisons.comparison import Comparison, Result
 
 if TYPE_CHECKING:
     from labkit.compare.studies.study import Study, study

@@ -22,7 +22,7 @@ from labkit.faults import JOIN
 from labkit.lab import Lab
 from labkit.lab.fault_schedule import Fault
 from labkit.programs.program_lookup import command_line
-from labkit.results.comparison import Comparison, Result
+from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.tasks import Task
 
 __all__ = ["compare", "file_names", "measure", "save"]

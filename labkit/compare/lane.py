@@ -23,11 +23,11 @@ from labkit.compare.scaling.team import ScaledTeam
 from labkit.compare.worker_pool import WorkerPool, check_entry
 from labkit.lab.fault_schedule import Fault
 from labkit.ledger import Ledger
+from labkit.results.one_run.run import Run
 from labkit.results.phrases import quoted
-from labkit.results.run import Run
-from labkit.results.scaling import Scaling
-from labkit.results.strategy_result import Result
-from labkit.results.team import about_team
+from labkit.results.ranking.strategy_result import Result
+from labkit.results.run_facts.scaling import Scaling
+from labkit.results.run_facts.team import about_team
 
 EXCHANGE = "by-key"
 CONFIRM_WINDOW = 1000  # messages; waiting for each confirm would spread out tasks that should arrive at once

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from labkit.base import checks
 from labkit.compare.strategy import Strategy
-from labkit.results.run import Run
-from labkit.results.strategy_result import Result, with_ideal
+from labkit.results.one_run.run import Run
+from labkit.results.ranking.strategy_result import Result, with_ideal
 from labkit.tasks import Task
 
 

@@ -14,7 +14,7 @@ from labkit.errors import UsageError
 from labkit.ledger import Span
 from labkit.ledger.worker_setup import WorkerSetup
 from labkit.results.phrases import quoted
-from labkit.results.unseen_work import all_ack_early
+from labkit.results.ranking.unseen_work import all_ack_early
 from labkit.tasks import JSON, Task
 
 QUEUE = "{queue}"

@@ -32,7 +32,7 @@ from labkit.tasks.patterns import pattern_of
 from labkit.tasks.poisson_arrivals import POISSON, draw
 
 if TYPE_CHECKING:
-    from labkit.results.simulated import Replayed
+    from labkit.results.one_run.simulated import Replayed
 
 ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
 TOO_LONG_FROM = 600.0  # seconds: for a comparison that takes longer, the model is offered instead
@@ -214,7 +214,7 @@ def plan_comparison(
     # These load NumPy, which every Lab and the judge would otherwise wait for.
     from labkit.compare.model.dispatch import OVERHEAD
     from labkit.compare.model.replay import replay
-    from labkit.results.simulated import SimulatedWorkload
+    from labkit.results.one_run.simulated import SimulatedWorkload
     from labkit.tasks.reading.recorded import RecordedWorkload
 
     base = defaults_of(scenario)

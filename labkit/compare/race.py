@@ -15,7 +15,7 @@ from labkit.compare.planning import ComparisonPlan
 from labkit.compare.worker_pool import WorkerPool
 from labkit.errors import CancelledError, WaitTimeoutError
 from labkit.lab import Lab
-from labkit.results.strategy_result import Result
+from labkit.results.ranking.strategy_result import Result
 
 POLL_INTERVAL = 0.05  # seconds
 STOPPED = "This comparison was stopped before it finished."

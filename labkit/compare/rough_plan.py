@@ -15,7 +15,7 @@ from labkit.compare.planning import TOO_LONG_FROM, ComparisonPlan, Entry, plan_c
 from labkit.compare.shortage import shortage
 from labkit.compare.strategy import Strategy
 from labkit.errors import UsageError
-from labkit.results.simulated import SimulatedWorkload
+from labkit.results.one_run.simulated import SimulatedWorkload
 
 if TYPE_CHECKING:
     from labkit.tasks.reading.recorded import RecordedWorkload

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from labkit.results import saved_folder
-from labkit.results.comparison import Comparison
-from labkit.results.comparison_folder import KIND, TABLE_FILE, run_file
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.comparisons.comparison_folder import KIND, TABLE_FILE, run_file
+from labkit.results.saved_files import saved_folder
 
 # The file name of each chart, by its title in ``charts.comparison_charts``
 CHART_FILES = {

@@ -10,7 +10,7 @@ from labkit.base.words import duration, plural
 from labkit.compare.layout import Layout
 
 if TYPE_CHECKING:
-    from labkit.results.simulated import SimulatedWorkload
+    from labkit.results.one_run.simulated import SimulatedWorkload
 
 FAR_TOO_FEW = 2.0  # the work takes at least this many times as long as it takes to arrive
 # Tasks that all arrive within fewer seconds than this are a backlog, which nobody has to keep up with.

@@ -9,9 +9,9 @@ from labkit.compare.planning import ComparisonPlan, plan_comparison
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
 from labkit.lab.fault_schedule import Fault
-from labkit.results.comparison import Comparison
-from labkit.results.notes import OVERHEAD_NOTE
-from labkit.results.overhead import overhead_text
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.run_facts.notes import OVERHEAD_NOTE
+from labkit.results.run_facts.overhead import overhead_text
 from labkit.tasks import Task
 
 
@@ -75,7 +75,7 @@ def predicted(plan: ComparisonPlan) -> Comparison:
     """Return the model's results for a planned comparison. UsageError if the model can't simulate it."""
     # These load NumPy, which every Lab and the judge would otherwise wait for.
     from labkit.compare.model.replay import simulated_result
-    from labkit.results.simulated import SimulatedWorkload
+    from labkit.results.one_run.simulated import SimulatedWorkload
 
     plan.check_model()
     workload = SimulatedWorkload(plan.tasks, plan.pace)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from statistics import fmean
 
 from labkit.compare.strategy import Strategy
-from labkit.results.notes import PRIORITY_NOTE, SPLIT_NOTE
+from labkit.results.run_facts.notes import PRIORITY_NOTE, SPLIT_NOTE
 from labkit.tasks import Task
 
 SHORT = "short"

@@ -26,7 +26,7 @@ from labkit.compare.turns import ONLY_THREADS_RACE as ONLY_THREADS_RACE
 from labkit.errors import UsageError
 from labkit.faults import FaultKind
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 WorkerKind = Literal["threads", "processes", "command"]
 WORKER_KINDS = {"threads": "threads", "processes": "processes", "command": "your own command"}

@@ -7,8 +7,8 @@ from typing import Any
 
 import labkit
 from labkit.compat.aliases import adds_to
-from labkit.results.comparison import Comparison
-from labkit.results.strategy_result import Result
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.ranking.strategy_result import Result
 
 
 @adds_to(Comparison)

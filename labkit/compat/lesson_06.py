@@ -27,8 +27,8 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims
 from labkit.programs.program import Program
-from labkit.results.run import Run
-from labkit.results.task_history import TaskHistory, task_history
+from labkit.results.one_run.run import Run
+from labkit.results.one_run.task_history import TaskHistory, task_history
 from labkit.tasks import Task
 
 CONSUME_TIMEOUT = 20.0  # seconds after which a worker of ``consume`` is stopped

@@ -13,7 +13,7 @@ from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 order = Replaced("Take an order", "lesson_14.order_report")
 

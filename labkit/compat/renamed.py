@@ -135,6 +135,22 @@ SUBFOLDERS = {
         " loads_heatmap loads_marks loads_panel loads_peaks loads_run loads_scale loads_team loads_text"
         " loads_totals worker_totals worker_totals_bars"
     ),
+    "labkit.results.comparisons": (
+        "comparison comparison_folder comparison_layout comparison_records comparison_summary"
+        " comparison_table"
+    ),
+    "labkit.results.one_run": "failover run simulated survival_result task_frames task_history task_popups",
+    "labkit.results.ranking": "doubts focus measures strategy_result unseen_work verdict",
+    "labkit.results.run_facts": (
+        "about_values conditions cost facts fault_records notes overhead pace run_history scaling slot_use"
+        " task_measures team worker_activity worker_windows"
+    ),
+    "labkit.results.saved_files": "saved_folder saved_table",
+    "labkit.results.verdict_causes": (
+        "cause failure_causes failure_findings routing_causes scaling_causes scaling_findings"
+        " scaling_shortage timing_causes timing_findings"
+    ),
+    "labkit.results.verdict_wording": "answer chance circumstances ranking_text verdict_text word_budget",
 }
 
 # Names in a module. The target is another name in that module, "module:name", or "module:" for a whole module.
@@ -291,9 +307,9 @@ NAMES = {
         "lesson_version": "labkit.compat.program_versions:lesson_version",
         "lesson_versions": "labkit.compat.program_versions:lesson_versions",
     },
-    "labkit.results.overhead": {"Plan": "PlannedTimes"},
+    "labkit.results.run_facts.overhead": {"Plan": "PlannedTimes"},
     "labkit.results.tables": {"Table": "DeliveryTable", "passport": "task_history"},
-    "labkit.results.task_history": {"Passport": "TaskHistory", "passport": "task_history"},
+    "labkit.results.one_run.task_history": {"Passport": "TaskHistory", "passport": "task_history"},
     "labkit.tap": {"Relay": "TcpProxy"},
     "labkit.tap.amqp_events": {
         "Bound": "labkit.compat.tap:Bound",
@@ -386,8 +402,8 @@ ATTRIBUTES = {
         "crew": "worker_kind",
         "happenings": "scheduled_faults",
     },
-    "labkit.results.failover:Failover": {"reigns": "terms"},
-    "labkit.results.survival_result:SurvivalMatrix": {"fates": "results"},
+    "labkit.results.one_run.failover:Failover": {"reigns": "terms"},
+    "labkit.results.one_run.survival_result:SurvivalMatrix": {"fates": "results"},
     "labkit.results.tables:Cell": {"fate": "result"},
     "labkit.tap.tcp_proxy:TcpProxy": {"ask": "call", "wires": "open_connections"},
 }
@@ -472,7 +488,7 @@ EXTENSIONS = {
     "labkit.lab.survival": "labkit.compat.survival",
     "labkit.ledger.ledger": "labkit.compat.ledger",
     "labkit.live.picture": "labkit.compat.live",
-    "labkit.results.comparison": "labkit.compat.comparison",
+    "labkit.results.comparisons.comparison": "labkit.compat.comparison",
     "labkit.tap.tap": "labkit.compat.tap",
     "labkit.tap.tcp_proxy": "labkit.compat.tcp_proxy",
 }

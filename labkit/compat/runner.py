@@ -17,7 +17,7 @@ from labkit.lab import Lab
 from labkit.lab.fault_schedule import Fault
 from labkit.ledger import Ledger
 from labkit.management.api_objects import QueueType
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 # In the package, the function `compare` hides the module of the same name.
 replaces(importlib.import_module("labkit.compare.compare"), "compare", "distance")(with_distance)

@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit.compat.aliases import adds_to
 from labkit.lab.survival import MESSAGES, UNCONFIRMED, Survival
-from labkit.results.survival_result import Cell, SurvivalMatrix, SurvivalResult
+from labkit.results.one_run.survival_result import Cell, SurvivalMatrix, SurvivalResult
 
 
 @adds_to(Survival)

@@ -6,7 +6,7 @@ from labkit import tasks
 from labkit.exercises import ready_for_work
 from labkit.exercises.shared.openings import start_workers
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = "Ada and Ben run the production worker. Partway through, Ada gets SIGTERM, as she would during a deployment."
 

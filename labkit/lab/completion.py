@@ -24,8 +24,8 @@ from labkit.ledger.lab_actions import Action
 from labkit.loads import Loads
 from labkit.programs.suspicions import show_warning
 from labkit.results.explanation.ending import Place
-from labkit.results.run import Run
-from labkit.results.team import about_team
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.team import about_team
 
 IDLE_TIME = 0.5  # seconds without any change after which nothing more will happen
 # Seconds without a finished task, on top of the time that a task is meant to take

@@ -12,8 +12,8 @@ from labkit.errors import UsageError
 from labkit.faults import FAULTS, FaultKind, fault_named, find_fault
 from labkit.faults import JOIN as JOIN
 from labkit.ledger import Kind
-from labkit.results.fault_records import SAME_MOMENT
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.fault_records import SAME_MOMENT
 
 MAX_AFTER = 3600.0  # seconds
 DROP_ACK = "swallow_ack"

@@ -54,7 +54,7 @@ from labkit.management.api_objects import Queue, QueueType
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import CONSUMERS_TIMEOUT
 from labkit.programs.programs_by_name import ProgramsByName
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 from labkit.tasks.handlers import HANDLERS, Handler
 

@@ -36,7 +36,7 @@ from labkit.errors import (
 )
 from labkit.lab.lab import Lab
 from labkit.ledger import Ledger
-from labkit.results.survival_result import OUTCOMES, Cell, SurvivalMatrix, SurvivalResult
+from labkit.results.one_run.survival_result import OUTCOMES, Cell, SurvivalMatrix, SurvivalResult
 
 __all__ = [
     "MESSAGES",

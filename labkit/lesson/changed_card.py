@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from labkit.base.notebook import show
 from labkit.base.words import listed
 from labkit.lesson.cards import ANNOUNCED, Passage, bullets, card, paragraph
-from labkit.results.comparison import Comparison
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.run import Run
 
 TITLE = "What happened in your experiment"
 

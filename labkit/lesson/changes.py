@@ -19,8 +19,8 @@ from labkit.lesson.cards import card, html_lines, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.lesson_file import Cell, LessonFile
 from labkit.lesson.program_file import digest
-from labkit.results.comparison import Comparison
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.run import Run
 
 EDITED = "changed the experiment"
 PAUSED = "The lab was paused during this experiment"

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from labkit.faults import speed_factor
 from labkit.lab.lanes import SEPARATOR
 from labkit.ledger import Ledger
-from labkit.results.about_values import as_mapping
-from labkit.results.run import Run
-from labkit.results.scaling import Scaling
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.about_values import as_mapping
+from labkit.results.run_facts.scaling import Scaling
 from labkit.tasks import Task
 
 MAX_COLORS = 6  # further groups share one color, as in the charts

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from labkit.results.focus import focus_of, groups_of
-from labkit.results.measures import group_measure
-from labkit.results.run import Run
-from labkit.results.strategy_result import Result
+from labkit.results.one_run.run import Run
+from labkit.results.ranking.focus import focus_of, groups_of
+from labkit.results.ranking.measures import group_measure
+from labkit.results.ranking.strategy_result import Result
 
 
 class LaneFinding(NamedTuple):

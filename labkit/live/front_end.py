@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 from labkit.base import package_files
-from labkit.results import task_history
+from labkit.results.one_run import task_history
 
 FOLDER = Path(__file__).with_name("front")
 IMPORT = re.compile(r'^import \{[^}]*\} from "\./([\w.]+)";\n', re.MULTILINE)

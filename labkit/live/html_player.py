@@ -19,7 +19,7 @@ from labkit.live.played_run import PlayedRun
 from labkit.live.race_film import Runs, as_runs, lane_film, recorded_race
 from labkit.live.scene import Scene
 from labkit.live.scene_text import still
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 MIN_HEIGHT = 150  # CSS pixels
 PAGE = """<!DOCTYPE html>

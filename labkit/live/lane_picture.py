@@ -17,9 +17,9 @@ from labkit.live.scene import LaneQueue, LaneWorker, Scene, Token
 from labkit.live.task_locations import WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load
-from labkit.results.cost import end_of_run
 from labkit.results.explanation.tally import REJECTED, RETRYING, tally_of
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.cost import end_of_run
 
 MAX_LANE_WORKERS = 16
 MAX_STRIPES = 240  # in a strip; a longer line of tasks is sampled

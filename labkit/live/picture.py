@@ -22,7 +22,7 @@ from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load, Sample
 from labkit.results.explanation.intervention_text import EXIT_WORDS
 from labkit.results.explanation.tally import REJECTED, RETRYING
-from labkit.results.facts import RunFacts
+from labkit.results.run_facts.facts import RunFacts
 
 MAX_WORKERS = 64  # in the picture; the others are only counted
 MAX_ROWS = 8  # with more workers, only the tasks in progress are drawn

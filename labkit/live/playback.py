@@ -19,8 +19,8 @@ from labkit.live.played_run import PlayedRun
 from labkit.live.race_film import Runs, recorded_race
 from labkit.live.scene import Scene
 from labkit.live.scene_text import scene_text
-from labkit.results.comparison import Result
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Result
+from labkit.results.one_run.run import Run
 
 SLOWEST, FASTEST = 0.5, 10.0
 

@@ -8,7 +8,7 @@ from labkit.live.dispatch import Dispatch
 from labkit.live.observations import DeclaredQueue, observations_of
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 AFTER_LAST_EVENT = 0.05  # seconds of the run that are still shown
 

@@ -18,8 +18,8 @@ from labkit.live.histories import all_histories
 from labkit.live.lane_picture import LanePicture
 from labkit.live.played_run import PlayedRun
 from labkit.live.scene import Scene
-from labkit.results.comparison import Result
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Result
+from labkit.results.one_run.run import Run
 
 MAX_LANE_SCENES = 300  # a longer run gets fewer scenes per second
 MIN_LANE_SCENES = 20

@@ -18,7 +18,7 @@ from labkit.live.lane_picture import LanePicture
 from labkit.live.race_film import LaneFilm, finished_race, lane_film, last_lane, race_scene
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 MAX_INTERVAL = 0.5  # seconds between two scenes during a run: without new ones the browser stops the clock
 MAX_CPU_SHARE = 0.04  # of one core; if drawing needs more, there are fewer scenes

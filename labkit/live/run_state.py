@@ -18,9 +18,9 @@ from labkit.live.worker_log import WorkerLog
 from labkit.results.explanation.account import account_of
 from labkit.results.explanation.ending import Account
 from labkit.results.explanation.tally import Sightings
-from labkit.results.facts import RunFacts
-from labkit.results.run_history import EXITS
-from labkit.results.scaling import Scaling
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import EXITS
+from labkit.results.run_facts.scaling import Scaling
 
 CLOCK_STARTS = frozenset((int(Kind.PUBLISHED), int(Kind.STARTED)))  # the first of these is 0 s on a chart
 # The last of these is the end of a chart: work that ended, and a broker that is running again.

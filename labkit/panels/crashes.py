@@ -14,7 +14,7 @@ from labkit.panels.experiment import (
     count_setting,
     emails,
 )
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 TASK_DOTS = 10
 TASKS = 6  # in lesson 03

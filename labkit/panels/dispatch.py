@@ -14,7 +14,7 @@ from labkit.panels.experiment import (
     count_setting,
     emails,
 )
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 COSTS = {"equal": (9,), "alternating": (15, 3)}  # in dots; both average 9, so their times can be compared
 ROUND_ROBIN_TASKS = 12

@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import tasks
 from labkit.base.words import plural
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 QUEUE = "try-it"  # no lesson uses this name, which matters on a broker with only one virtual host
 NAMES = ("Ada", "Ben", "Cleo", "Dev")

@@ -10,7 +10,7 @@ from labkit import charts
 from labkit.base.log import logger
 from labkit.lesson.cards import with_code
 from labkit.panels.experiment import Measurement, PanelExperiment, Values
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 TIMELINE = "Timeline"
 LOAD = "Load chart"

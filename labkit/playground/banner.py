@@ -10,8 +10,8 @@ from labkit.compare import SCENARIOS, Comparison, ComparisonPlan
 from labkit.playground.form import Form
 from labkit.playground.playground import STOPPED, Playground
 from labkit.playground.settings import Settings
-from labkit.results import verdict_text
-from labkit.results.circumstances import about_text
+from labkit.results.verdict_wording import verdict_text
+from labkit.results.verdict_wording.circumstances import about_text
 
 OWN_QUESTION = "Which strategy handles this workload best?"
 SETUP_ARGUMENTS = {"workers", "speeds", "latency", "faults", "focus"}

@@ -26,7 +26,7 @@ from labkit.playground.form import Form
 from labkit.playground.limits import MAX_RUN_SECONDS
 from labkit.playground.settings import Settings
 from labkit.results.curves import tables
-from labkit.results.focus import class_name
+from labkit.results.ranking.focus import class_name
 from labkit.tasks import WORKLOADS
 from labkit.tasks.patterns import Pattern
 

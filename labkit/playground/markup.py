@@ -15,7 +15,7 @@ from labkit.compare.worker_pool import WORKER_KINDS
 from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details
 from labkit.playground.form import GOALS, MAX_FAULTS, OWN_WORKLOAD
-from labkit.results import verdict_text
+from labkit.results.verdict_wording import verdict_text
 from labkit.tasks.poisson_arrivals import DURATIONS
 
 FOLDER = Path(__file__).with_name("front")

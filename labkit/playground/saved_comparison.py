@@ -15,9 +15,9 @@ from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
 from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.settings import Settings
-from labkit.results import saved_folder
-from labkit.results.comparison_folder import KIND, listed_runs
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison_folder import KIND, listed_runs
+from labkit.results.one_run.run import Run
+from labkit.results.saved_files import saved_folder
 
 SETTINGS_FILE = "settings.json"
 

@@ -7,22 +7,22 @@ from labkit.base.lazy import lazy_attributes
 __all__ = ["Comparison", "Result", "Row", "Run", "Verdict", "Waits"]
 
 if TYPE_CHECKING:
-    from labkit.results.comparison import Comparison
-    from labkit.results.comparison_table import Row
-    from labkit.results.run import Run
-    from labkit.results.strategy_result import Result
-    from labkit.results.task_measures import Waits
-    from labkit.results.verdict import Verdict
+    from labkit.results.comparisons.comparison import Comparison
+    from labkit.results.comparisons.comparison_table import Row
+    from labkit.results.one_run.run import Run
+    from labkit.results.ranking.strategy_result import Result
+    from labkit.results.ranking.verdict import Verdict
+    from labkit.results.run_facts.task_measures import Waits
 else:
     # The command line imports the table formatter before the lab's packages are installed.
     __getattr__ = lazy_attributes(
         __name__,
         {
-            "Comparison": "labkit.results.comparison:Comparison",
-            "Result": "labkit.results.strategy_result:Result",
-            "Row": "labkit.results.comparison_table:Row",
-            "Run": "labkit.results.run:Run",
-            "Verdict": "labkit.results.verdict:Verdict",
-            "Waits": "labkit.results.task_measures:Waits",
+            "Comparison": "labkit.results.comparisons.comparison:Comparison",
+            "Result": "labkit.results.ranking.strategy_result:Result",
+            "Row": "labkit.results.comparisons.comparison_table:Row",
+            "Run": "labkit.results.one_run.run:Run",
+            "Verdict": "labkit.results.ranking.verdict:Verdict",
+            "Waits": "labkit.results.run_facts.task_measures:Waits",
         },
     )

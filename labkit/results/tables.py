@@ -13,10 +13,10 @@ from labkit.ledger.evidence import Evidence
 from labkit.ledger.task_states import DISCONNECTS
 from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.ending import Place
-from labkit.results.facts import RunFacts
-from labkit.results.run import Run, warning
+from labkit.results.one_run.run import Run, warning
+from labkit.results.one_run.task_history import Entry, TaskHistory, task_history
+from labkit.results.run_facts.facts import RunFacts
 from labkit.results.table_text import html_table
-from labkit.results.task_history import Entry, TaskHistory, task_history
 
 __all__ = ["Cell", "DeliveryTable", "Entry", "TaskHistory", "task_history", "who_had_what"]
 

@@ -13,7 +13,7 @@ from support.simulated_runs import simulated, workload
 from labkit import charts, tasks
 from labkit.compare import simulate, study
 from labkit.ledger import Ledger
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 
 def lines(panel):

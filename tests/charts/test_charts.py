@@ -32,8 +32,8 @@ from labkit.errors import UsageError
 from labkit.lab.survival import KILL
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads, Sample
-from labkit.results.run import Run
-from labkit.results.survival_result import SurvivalMatrix, SurvivalResult
+from labkit.results.one_run.run import Run
+from labkit.results.one_run.survival_result import SurvivalMatrix, SurvivalResult
 from labkit.tasks import Task
 
 LONG = "a-worker-with-a-very-long-name-in-the-cellar-of-the-house"

@@ -18,8 +18,8 @@ from labkit.compare.saving import file_names, save
 from labkit.errors import UsageError
 from labkit.ledger import Kind
 from labkit.loads import Loads
-from labkit.results.comparison import Comparison
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.run import Run
 
 TABS = ["Verdict", "Timeline", "Worker load", "Tasks per worker", "Waits"]
 NAMES = [

@@ -9,7 +9,7 @@ from labkit.charts.drawing.chart_input import chart_inputs
 from labkit.charts.timelines.timeline_text import sentence, title
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Loads, Sample
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def ledger_after(*kinds, crash=False):

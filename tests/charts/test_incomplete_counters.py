@@ -12,8 +12,8 @@ from labkit.charts.drawing.target import Target
 from labkit.charts.worker_loads.comparison_totals import draw_totals
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads
-from labkit.results.comparison import Comparison, Result
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison, Result
+from labkit.results.one_run.run import Run
 
 pytestmark = pytest.mark.quick
 

@@ -25,7 +25,7 @@ from labkit.loads import Load, Loads, Sample
 from labkit.loads.loads import Depth
 from labkit.loads.series import LoadSeries
 from labkit.management.api_objects import DEFAULT_AGE, FRESH_AGE
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def test_each_row_is_as_high_as_the_number_that_the_api_reported():

@@ -27,7 +27,7 @@ from labkit.charts.worker_loads.loads_marks import REALLY_HELD, RUN_ENDED
 from labkit.charts.worker_loads.loads_run import RunLoads
 from labkit.errors import UsageError
 from labkit.loads.levels import DARK_SHADES, MAX_LEVELS, SHADES, level_labels, level_limits, level_of
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 
 def covers(label, load):

@@ -20,7 +20,7 @@ from labkit.loads import Loads
 from labkit.loads.loads import Depth, QueueSample
 from labkit.loads.rows import queue_rows, worker_row
 from labkit.loads.series import LoadSeries
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def with_queues(run, queues_at):

@@ -5,7 +5,7 @@ from support.chart_text import words
 from support.simulated_runs import simulated, workload
 
 from labkit import charts
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 pytestmark = pytest.mark.quick
 

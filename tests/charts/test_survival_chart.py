@@ -6,7 +6,7 @@ from support.chart_text import words
 from labkit import charts
 from labkit.errors import UsageError
 from labkit.lab.survival import MESSAGES, QUEUES
-from labkit.results.survival_result import SurvivalMatrix, SurvivalResult
+from labkit.results.one_run.survival_result import SurvivalMatrix, SurvivalResult
 
 
 def matrix(name="After a graceful restart", sent=100, unsure=100, refused=False):

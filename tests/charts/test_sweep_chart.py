@@ -8,7 +8,7 @@ from support.simulated_runs import took
 
 from labkit import charts
 from labkit.errors import UsageError
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 
 @pytest.fixture(scope="module")

@@ -18,7 +18,7 @@ from labkit.charts.timelines.timeline_findings import idle_share
 from labkit.charts.timelines.timeline_ink import DIVIDER
 from labkit.compare import simulate
 from labkit.ledger import Kind, Ledger
-from labkit.results.run_history import history_of
+from labkit.results.run_facts.run_history import history_of
 
 FINISHED = (colours.DONE, colours.REDELIVERED, *colours.SERIES)
 MIN_ROW_PIXELS = 3

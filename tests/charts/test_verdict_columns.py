@@ -10,9 +10,9 @@ from support.simulated_runs import simulated, took, workload
 from labkit import charts
 from labkit.charts.comparisons.comparison_columns import columns_of
 from labkit.ledger import Kind, Ledger
-from labkit.results.comparison import Comparison, Result
-from labkit.results.measures import LONGEST_WAIT
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison, Result
+from labkit.results.one_run.run import Run
+from labkit.results.ranking.measures import LONGEST_WAIT
 
 pytestmark = pytest.mark.quick
 

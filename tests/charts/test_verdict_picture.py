@@ -12,7 +12,7 @@ from support.simulated_runs import simulated, took, workload
 from labkit import charts
 from labkit.charts.comparisons.comparison_columns import columns_of
 from labkit.charts.drawing.strategy_lines import run_colors
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 pytestmark = pytest.mark.quick
 

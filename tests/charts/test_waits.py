@@ -14,7 +14,7 @@ from support.simulated_runs import simulated, workload
 from labkit import charts, tasks
 from labkit.compare import simulate
 from labkit.errors import UsageError
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 
 def lines(panel):

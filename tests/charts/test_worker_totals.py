@@ -13,7 +13,7 @@ from labkit import charts
 from labkit.base.words import natural
 from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.loads import Loads
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 pytestmark = pytest.mark.quick
 

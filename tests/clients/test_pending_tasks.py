@@ -11,7 +11,7 @@ from labkit.base.waiting import wait_until
 from labkit.clients.producer import Producer
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def saved_counts(ledger, folder):

@@ -18,7 +18,7 @@ from labkit.commands.fault_option import parse_faults
 from labkit.compare import SCENARIOS, STRATEGIES, Fault
 from labkit.errors import UsageError, WaitTimeoutError
 from labkit.faults import FAULTS, WORKER_FAULTS
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 LIMIT = 120  # seconds for a command on a busy machine
 NEEDS_BROKER = "This is where the broker would start."

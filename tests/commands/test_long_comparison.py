@@ -11,7 +11,7 @@ from support.command_line import labkit_here
 from labkit.commands import arguments, compare_command
 from labkit.compare import rough_plan
 from labkit.errors import UsageError
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload
 
 NEEDS_BROKER = "This is where the broker would start."

@@ -18,7 +18,7 @@ from support.terminal import ROOT, Program, labkit, listen, variables
 from support.waiting import FOREVER, until
 
 from labkit.ledger import Kind
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 PROGRAMS = ROOT / "tests" / "tap" / "programs"  # RabbitMQ's tutorial two, rewritten
 ADDRESS = r"connect to (amqp://\S+) \(press Ctrl-C"

@@ -24,9 +24,9 @@ from labkit.compare.scaling.strategy import Autoscale
 from labkit.compare.worker_pool import check_plan
 from labkit.errors import CancelledError, ManagementError, ProgramError, UsageError
 from labkit.management import Management
-from labkit.results import scaling_causes
-from labkit.results.scaling import NO_API, NO_PROGRESS
-from labkit.results.scaling_findings import NoProgress
+from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS
+from labkit.results.verdict_causes import scaling_causes
+from labkit.results.verdict_causes.scaling_findings import NoProgress
 
 PROGRAM = Path(__file__).parent / "programs" / "shift_worker.py"
 # It lets go of its only worker as soon as the API shows that the task has been delivered.

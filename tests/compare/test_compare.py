@@ -14,8 +14,8 @@ from labkit import brokers, tasks
 from labkit.compare import Comparison, Strategy, compare, measure
 from labkit.errors import UsageError, WaitTimeoutError
 from labkit.ledger import Kind, Ledger
-from labkit.results.run import Run
-from labkit.results.task_measures import Waits
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.task_measures import Waits
 from labkit.tap.tcp_proxy import TcpProxy
 
 untimed = settings(deadline=None)  # the machine may be busy

@@ -16,7 +16,7 @@ from labkit.live.dispatch import Dispatch
 from labkit.live.faults import chosen_faults
 from labkit.playground import ScheduledFault
 from labkit.results.explanation.disturbances import disturbances_of
-from labkit.results.worker_activity import slower_workers
+from labkit.results.run_facts.worker_activity import slower_workers
 from labkit.tap.fault_steps import checked_step
 
 OTHER_NAMES = {

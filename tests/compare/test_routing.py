@@ -7,8 +7,8 @@ import pytest
 from labkit import Strategy, tasks
 from labkit.compare import Fault, Result, plan_comparison, simulate
 from labkit.errors import LabError, UsageError
-from labkit.results import routing_causes
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
+from labkit.results.verdict_causes import routing_causes
 
 
 def race(lab, *arguments, **settings):

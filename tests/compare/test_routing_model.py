@@ -14,7 +14,7 @@ from labkit.compare.layout import BrokerFeatures
 from labkit.compare.model import dispatch
 from labkit.compare.model.replay import replay
 from labkit.errors import UsageError
-from labkit.results.simulated import SimulatedWorkload
+from labkit.results.one_run.simulated import SimulatedWorkload
 
 pytestmark = pytest.mark.quick
 

@@ -11,7 +11,7 @@ from labkit.charts.drawing.chart_input import ChartInput
 from labkit.charts.worker_loads.loads_team import series_of
 from labkit.compare import SCENARIOS, plan_comparison
 from labkit.loads.readings import FAST_LAG, SAMPLE_DELAY
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 MAX_RACE_SECONDS = 21.5
 MAX_SCALED_RACE_SECONDS = 25  # a task has to outlast the API's delay and the scaler's timers

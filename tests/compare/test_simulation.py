@@ -8,7 +8,7 @@ import pytest
 from labkit import Strategy, charts, tasks
 from labkit.compare import SCENARIOS, STRATEGIES, Comparison, Fault, Result, plan_comparison, simulate
 from labkit.errors import UsageError
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload
 
 

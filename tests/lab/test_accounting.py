@@ -14,8 +14,8 @@ from labkit.errors import BrokerDownError, WaitTimeoutError
 from labkit.lab import final_depths
 from labkit.ledger import Kind, Outcome
 from labkit.results import tables
-from labkit.results.comparison import Comparison
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.run import Run
 
 
 def saved_and_loaded(run, folder):

@@ -8,7 +8,7 @@ from support.waiting import until
 from labkit import live, tasks
 from labkit.management.api_objects import Binding, Exchange, Queue
 from labkit.management.topology import Topology
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 TO_FAILED = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "failed"}
 UNREADABLE = tasks.Task("bad-1", b"\xff", content_type="text/plain")

@@ -9,7 +9,7 @@ from support.waiting import until
 from labkit import charts, live, tasks
 from labkit.ledger import Kind, Ledger
 from labkit.results import tables
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 SURROGATE = "\ud800"
 

@@ -27,7 +27,7 @@ from labkit.errors import (
 from labkit.lab import Lab, lab_session
 from labkit.ledger import Kind, Outcome
 from labkit.loads import LoadSampler
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks.handlers import HANDLERS
 
 ENDLESS = 80_000  # dots: 40 minutes of work, unless the test speeds the worker up

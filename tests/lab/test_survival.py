@@ -26,7 +26,7 @@ from labkit.lab.survival import (
     interrupt,
 )
 from labkit.ledger import Kind
-from labkit.results.survival_result import SurvivalResult
+from labkit.results.one_run.survival_result import SurvivalResult
 
 
 @pytest.fixture(scope="module")

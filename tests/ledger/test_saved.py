@@ -8,7 +8,7 @@ import pytest
 from labkit import tasks
 from labkit.errors import SavedRunError
 from labkit.ledger import Kind, Ledger, ledger_file
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 pytestmark = pytest.mark.quick
 

@@ -16,8 +16,8 @@ from labkit import lesson, tasks
 from labkit.exercises.lesson_04.survivors import explain_survivors
 from labkit.lesson import changed_card, changes
 from labkit.lesson.cards import paragraph
-from labkit.results.comparison import Comparison
-from labkit.results.survival_result import SurvivalMatrix, SurvivalResult
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.survival_result import SurvivalMatrix, SurvivalResult
 
 LAB = SimpleNamespace(version=(4, 2, 0))
 GRID = {"grid": (["durable"], ["persistent"]), "options": ["kept", "lost"]}

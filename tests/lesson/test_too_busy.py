@@ -20,7 +20,7 @@ from labkit.exercises import Mark, lesson_05
 from labkit.lesson import ClaimError, Prediction, changes, claims
 from labkit.lesson.cell_history import CellHistory
 from labkit.lesson.claims import Timed
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 LAB = SimpleNamespace(version=(4, 2, 0))
 # What each counter gains in one interval on two processors: clock, processors, idle, writing

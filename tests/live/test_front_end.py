@@ -13,7 +13,7 @@ from labkit import live
 from labkit.ledger import Kind, Ledger
 from labkit.live import front_end
 from labkit.live.html_player import player_html, scenes_of
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 # A widget whose kernel is the test: `receive` is a change of a trait, and `sent` has the messages for the kernel.

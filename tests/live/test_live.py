@@ -24,7 +24,7 @@ from labkit.live.html_player import scenes_of
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene_text import scene_text, still
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 TIMEOUT = 60  # seconds, generous for a busy machine
 SECONDS_PER_DOT = 0.05  # in the shared lab

@@ -12,7 +12,7 @@ from labkit.live.histories import history
 from labkit.live.played_run import PlayedRun
 from labkit.live.race_film import last_lane
 from labkit.live.scene_text import scene_text
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 QUEUE = "lane-1/tasks"

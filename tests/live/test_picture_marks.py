@@ -11,7 +11,7 @@ from labkit import live
 from labkit.ledger import Ledger
 from labkit.live import front_end
 from labkit.live.html_player import player_html, scenes_of
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 # A slide is 1240 pixels wide, less whatever padding its cell has.
 STYLES = {

@@ -17,7 +17,7 @@ from labkit.live.lane_picture import LanePicture
 from labkit.live.race_film import MAX_LANE_SCENES, lane_film, last_lane, recorded_race
 from labkit.live.run_state import RunState
 from labkit.live.scene_text import scene_text
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 pytestmark = pytest.mark.quick

@@ -6,7 +6,7 @@ from support.made_up_runs import done, ledger_of
 from labkit import charts, tasks
 from labkit.ledger import Kind
 from labkit.live.html_player import player_html, scenes_of
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 # The Jupyter extension defines the variables of JupyterLab's light theme for the whole page.
 PAGE = """<body class="vscode-dark" data-vscode-theme-kind="vscode-dark" style="--jp-content-font-color1: rgb(0, 0, 0);

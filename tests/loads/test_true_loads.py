@@ -12,7 +12,7 @@ from support.simulated_statistics import simulated_run
 from labkit.ledger import Kind
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import uneven_load
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 TRANSIT = 1.0  # seconds for which a busy machine may keep a worker from reading a delivery
 

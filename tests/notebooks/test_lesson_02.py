@@ -12,7 +12,7 @@ from labkit import management, tasks
 from labkit.exercises import Mark, lesson_02
 from labkit.exercises.shared import recorded_runs
 from labkit.ledger import Kind, Ledger
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 # ---------------------------------------------------------------- what the experiments measure
 

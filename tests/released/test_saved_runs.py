@@ -10,7 +10,7 @@ from labkit import charts, compare
 from labkit.compare import Study
 from labkit.ledger.lab_actions import Action
 from labkit.playground import saved_comparison
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 pytestmark = pytest.mark.quick
 

@@ -34,7 +34,7 @@ print("imported")
 SMALL_PROGRAM = """
 from labkit import charts, tasks
 from labkit.ledger import Kind, Ledger
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 ledger = Ledger()
 for task in tasks.equal(3):

@@ -32,8 +32,8 @@ from labkit.results.explanation.intervention_text import (
     lab_does,
 )
 from labkit.results.explanation.tally import Sightings
-from labkit.results.facts import RunFacts
-from labkit.results.run_history import history_of
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import history_of
 
 pytestmark = pytest.mark.quick
 

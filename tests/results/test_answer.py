@@ -9,10 +9,10 @@ from labkit import charts
 from labkit.charts.comparisons.comparison_columns import columns_of
 from labkit.ledger import Kind
 from labkit.results import Comparison, Result
-from labkit.results.answer import answer_of, compromise, fragile_lead, large_gap
-from labkit.results.measures import LONGEST_WAIT, TOTAL_TIME, WAIT_95
-from labkit.results.scaling import Scaling
-from labkit.results.verdict import Standing
+from labkit.results.ranking.measures import LONGEST_WAIT, TOTAL_TIME, WAIT_95
+from labkit.results.ranking.verdict import Standing
+from labkit.results.run_facts.scaling import Scaling
+from labkit.results.verdict_wording.answer import answer_of, compromise, fragile_lead, large_gap
 
 pytestmark = pytest.mark.quick
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from labkit.results import failure_findings as failure
-from labkit.results import routing_causes as routing
-from labkit.results import scaling_findings as scaling
-from labkit.results import timing_findings as timing
-from labkit.results.cause import Cause
 from labkit.results.finding import Finding
-from labkit.results.timing_findings import Idleness, Wait
+from labkit.results.verdict_causes import failure_findings as failure
+from labkit.results.verdict_causes import routing_causes as routing
+from labkit.results.verdict_causes import scaling_findings as scaling
+from labkit.results.verdict_causes import timing_findings as timing
+from labkit.results.verdict_causes.cause import Cause
+from labkit.results.verdict_causes.timing_findings import Idleness, Wait
 
 pytestmark = pytest.mark.quick
 

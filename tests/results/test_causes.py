@@ -8,10 +8,9 @@ from support.simulated_runs import fault, in_turns, scripted, simulated, workloa
 
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
-from labkit.results import Comparison, timing_causes
-from labkit.results import timing_findings as kinds
-from labkit.results.focus import Group, class_of, key_of
-from labkit.results.measures import (
+from labkit.results import Comparison
+from labkit.results.ranking.focus import Group, class_of, key_of
+from labkit.results.ranking.measures import (
     BURST_TIME,
     FINISH_95,
     FINISH_MEAN,
@@ -19,7 +18,9 @@ from labkit.results.measures import (
     TOTAL_TIME,
     task_measure,
 )
-from labkit.results.timing_findings import Idleness, Wait
+from labkit.results.verdict_causes import timing_causes
+from labkit.results.verdict_causes import timing_findings as kinds
+from labkit.results.verdict_causes.timing_findings import Idleness, Wait
 
 pytestmark = pytest.mark.quick
 

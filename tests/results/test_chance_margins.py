@@ -5,9 +5,16 @@ from dataclasses import replace
 import pytest
 from support.simulated_runs import fault, simulated, workload
 
-from labkit.results.chance import clear_lead
-from labkit.results.focus import class_groups
-from labkit.results.measures import DUPLICATES, FINISH_MEAN, LONGEST_WAIT, TOTAL_TIME, WAIT_95, task_measure
+from labkit.results.ranking.focus import class_groups
+from labkit.results.ranking.measures import (
+    DUPLICATES,
+    FINISH_MEAN,
+    LONGEST_WAIT,
+    TOTAL_TIME,
+    WAIT_95,
+    task_measure,
+)
+from labkit.results.verdict_wording.chance import clear_lead
 
 pytestmark = pytest.mark.quick
 

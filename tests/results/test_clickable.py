@@ -5,7 +5,7 @@ import pytest
 from labkit import charts, tasks
 from labkit.ledger import Kind, Ledger
 from labkit.live.histories import history
-from labkit.results import task_popups
+from labkit.results.one_run import task_popups
 
 
 @pytest.fixture

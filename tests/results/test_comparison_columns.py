@@ -9,9 +9,9 @@ from support.simulated_runs import scripted, simulated, took, workload
 
 from labkit.errors import SavedRunError
 from labkit.ledger import Kind
-from labkit.results.comparison import Comparison
-from labkit.results.comparison_folder import listed_runs, run_file
-from labkit.results.comparison_records import columns_of
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.comparisons.comparison_folder import listed_runs, run_file
+from labkit.results.comparisons.comparison_records import columns_of
 
 pytestmark = pytest.mark.quick
 

@@ -10,7 +10,7 @@ from support.releases import ROOT
 from support.simulated_runs import scripted, simulated, took, workload
 
 from labkit.ledger import Kind
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 pytestmark = pytest.mark.quick
 

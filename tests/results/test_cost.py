@@ -12,8 +12,8 @@ from support.simulated_runs import fault, scripted, simulated, workload
 from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.results import Comparison
-from labkit.results.measures import WORKER_SECONDS
-from labkit.results.scaling import Reading, Scaling, Shift
+from labkit.results.ranking.measures import WORKER_SECONDS
+from labkit.results.run_facts.scaling import Reading, Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

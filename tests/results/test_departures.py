@@ -7,7 +7,7 @@ from labkit.ledger import Kind
 from labkit.ledger.events import RELEASED
 from labkit.ledger.lab_actions import Action
 from labkit.results.explanation.departures import automatic_deliveries, departures_of, rejections_of
-from labkit.results.scaling import Scaling, Shift
+from labkit.results.run_facts.scaling import Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

@@ -19,8 +19,8 @@ from labkit.results.explanation.intervention_text import (
     lab_did,
     lab_does,
 )
-from labkit.results.facts import RunFacts
-from labkit.results.scaling import Scaling, Shift
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.scaling import Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

@@ -6,11 +6,12 @@ import pytest
 from support.simulated_runs import fault, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
-from labkit.results import doubts, ranking_text
-from labkit.results.doubts import Doubt
-from labkit.results.measures import DUPLICATES, FINISH_MEAN, TOTAL_TIME
-from labkit.results.verdict import Standing, Verdict
-from labkit.results.word_budget import Priority, Sentence
+from labkit.results.ranking import doubts
+from labkit.results.ranking.doubts import Doubt
+from labkit.results.ranking.measures import DUPLICATES, FINISH_MEAN, TOTAL_TIME
+from labkit.results.ranking.verdict import Standing, Verdict
+from labkit.results.verdict_wording import ranking_text
+from labkit.results.verdict_wording.word_budget import Priority, Sentence
 
 pytestmark = pytest.mark.quick
 

@@ -4,7 +4,7 @@ import pytest
 from support.simulated_runs import scripted, workload
 
 from labkit.ledger import Kind
-from labkit.results.unseen_work import is_unseen
+from labkit.results.ranking.unseen_work import is_unseen
 
 pytestmark = pytest.mark.quick
 

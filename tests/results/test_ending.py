@@ -10,8 +10,8 @@ from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.task_states import LOST
 from labkit.results import Run
 from labkit.results.explanation.tally import REJECTED, Sightings, tally_of
-from labkit.results.measures import SWEEP_TIME, THROUGHPUT, TOTAL_TIME
-from labkit.results.verdict import Standing
+from labkit.results.ranking.measures import SWEEP_TIME, THROUGHPUT, TOTAL_TIME
+from labkit.results.ranking.verdict import Standing
 
 pytestmark = pytest.mark.quick
 

@@ -11,8 +11,8 @@ from support.waits import LATE_WORKER, recorded
 
 from labkit.ledger import Kind
 from labkit.results import Waits
-from labkit.results.facts import RunFacts
-from labkit.results.scaling import Scaling, Shift
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.scaling import Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

@@ -10,9 +10,9 @@ from labkit.base.words import duration
 from labkit.compare import Strategy, measure
 from labkit.ledger import Kind, Ledger
 from labkit.results import Result, Run, Waits
-from labkit.results.conditions import Conditions
-from labkit.results.fault_records import FaultRecord
 from labkit.results.phrases import factor_text, quoted, time_range, worker_names
+from labkit.results.run_facts.conditions import Conditions
+from labkit.results.run_facts.fault_records import FaultRecord
 from labkit.tasks import Task
 
 pytestmark = pytest.mark.quick

@@ -11,8 +11,8 @@ from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.loads import Loads, Sample
-from labkit.results.failover import Failover, LeaderTerm
-from labkit.results.run import Run
+from labkit.results.one_run.failover import Failover, LeaderTerm
+from labkit.results.one_run.run import Run
 
 pytestmark = pytest.mark.quick
 

@@ -5,10 +5,11 @@ from support.simulated_runs import fault, scripted, simulated, workload
 
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
-from labkit.results import Comparison, failure_causes
-from labkit.results import failure_findings as kinds
-from labkit.results.cause import Cause, attributed
-from labkit.results.scaling import Scaling, Shift
+from labkit.results import Comparison
+from labkit.results.run_facts.scaling import Scaling, Shift
+from labkit.results.verdict_causes import failure_causes
+from labkit.results.verdict_causes import failure_findings as kinds
+from labkit.results.verdict_causes.cause import Cause, attributed
 
 pytestmark = pytest.mark.quick
 

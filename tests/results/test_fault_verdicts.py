@@ -10,12 +10,13 @@ from labkit.charts.comparisons.comparison_columns import columns_of
 from labkit.charts.timelines.comparison_timeline import comparison_timeline
 from labkit.compare import simulate
 from labkit.ledger import Kind
-from labkit.results import Comparison, timing_causes
-from labkit.results.doubts import incomparability
-from labkit.results.measures import FINISH_MEAN
-from labkit.results.routing_causes import late_workers
-from labkit.results.run_history import history_of
-from labkit.results.timing_findings import SlowWorkers
+from labkit.results import Comparison
+from labkit.results.ranking.doubts import incomparability
+from labkit.results.ranking.measures import FINISH_MEAN
+from labkit.results.run_facts.run_history import history_of
+from labkit.results.verdict_causes import timing_causes
+from labkit.results.verdict_causes.routing_causes import late_workers
+from labkit.results.verdict_causes.timing_findings import SlowWorkers
 
 pytestmark = pytest.mark.quick
 

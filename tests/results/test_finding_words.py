@@ -15,7 +15,7 @@ from labkit.results.explanation.redelivery_findings import Repetition, Retry
 from labkit.results.explanation.scaler_causes import Scaled
 from labkit.results.explanation.text import Explanation
 from labkit.results.explanation.trails import Removal
-from labkit.results.scaling import NO_API, NO_PROGRESS
+from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS
 
 ADA = ("Ada",)
 BEN = ("Ben",)

@@ -3,7 +3,7 @@
 import pytest
 from support.simulated_runs import fault, scripted, workload
 
-from labkit.results.focus import (
+from labkit.results.ranking.focus import (
     class_groups,
     class_name,
     focus_of,
@@ -12,7 +12,7 @@ from labkit.results.focus import (
     plausible_focuses,
     requested_faults,
 )
-from labkit.results.notes import PRIORITY_NOTE, SPLIT_NOTE
+from labkit.results.run_facts.notes import PRIORITY_NOTE, SPLIT_NOTE
 
 pytestmark = pytest.mark.quick
 

@@ -7,7 +7,7 @@ from labkit import charts, live
 from labkit.commands.tap_table import TapTable
 from labkit.ledger import Kind, Ledger
 from labkit.results import tables
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tap import Tap
 
 EVIL = "\"'><img src=x onerror='window.struck=1'><script>window.struck=2</script>{}$\\frac$"

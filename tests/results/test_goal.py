@@ -10,7 +10,7 @@ from labkit import tasks
 from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.results import Comparison, Result, Run
-from labkit.results.measures import DUPLICATES
+from labkit.results.ranking.measures import DUPLICATES
 
 pytestmark = pytest.mark.quick
 

@@ -6,7 +6,7 @@ import pytest
 
 from labkit import tasks
 from labkit.compare import simulate
-from labkit.results.comparison_layout import summary
+from labkit.results.comparisons.comparison_layout import summary
 
 
 def compared(seed, keys, classes=("",), **options):

@@ -8,9 +8,9 @@ from support.stories import story
 from labkit.ledger import Kind
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.lab_actions import Action, Cleanup
-from labkit.results.facts import RunFacts
-from labkit.results.run_history import BlindSpot, Stint, history_of
-from labkit.results.scaling import Scaling, Shift
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import BlindSpot, Stint, history_of
+from labkit.results.run_facts.scaling import Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

@@ -8,7 +8,7 @@ from labkit.ledger import Kind, Ledger
 from labkit.ledger.evidence import FOREIGN
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.live.played_run import PlayedRun
-from labkit.results.run_history import history_of
+from labkit.results.run_facts.run_history import history_of
 
 
 def ben_leaves(kind, *actions):

@@ -18,7 +18,7 @@ from labkit.ledger.windows import Window, window_at, window_of
 from labkit.live.consumer_labels import window_label
 from labkit.results.explanation.limit_causes import full_windows, unused_limits, unusual_capacities
 from labkit.results.explanation.limit_findings import Capacity, FullWindow, MixedLimits, UnusedLimit
-from labkit.results.worker_windows import RunWindow, final_window, holdings_of, is_full, run_window
+from labkit.results.run_facts.worker_windows import RunWindow, final_window, holdings_of, is_full, run_window
 
 QUEUES = {
     "jobs": QueueSettings(),

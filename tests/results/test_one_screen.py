@@ -8,9 +8,10 @@ from support.generated_comparisons import generated
 from support.simulated_runs import simulated, took, workload
 
 from labkit.compare import SCENARIOS, simulate
-from labkit.results import Comparison, verdict_text
-from labkit.results.answer import answer_of
-from labkit.results.word_budget import Priority, Sentence, within_budget
+from labkit.results import Comparison
+from labkit.results.verdict_wording import verdict_text
+from labkit.results.verdict_wording.answer import answer_of
+from labkit.results.verdict_wording.word_budget import Priority, Sentence, within_budget
 
 pytestmark = pytest.mark.quick
 

@@ -5,8 +5,8 @@ from support.simulated_runs import workload
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.events import RETURNED_AT_ONCE
-from labkit.results.facts import RunFacts
-from labkit.results.pace import difference_in_work, durations_of, has_programs, times_as_long
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.pace import difference_in_work, durations_of, has_programs, times_as_long
 
 pytestmark = pytest.mark.quick
 

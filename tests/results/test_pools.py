@@ -9,10 +9,10 @@ from support.simulated_runs import scripted, workload
 from labkit import Run, charts
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
-from labkit.results import worker_activity
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 from labkit.results.explanation.leftover_findings import HeldBack
 from labkit.results.explanation.sentences import findings
+from labkit.results.run_facts import worker_activity
 
 UNEVEN = workload(*[4.0, 1.0] * 4)
 

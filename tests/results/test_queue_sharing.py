@@ -13,8 +13,15 @@ from labkit.ledger.limits import Limits
 from labkit.ledger.routing import Subscription
 from labkit.ledger.windows import Window
 from labkit.results.explanation.sharing import Sharing
-from labkit.results.facts import RunFacts
-from labkit.results.worker_windows import Holdings, RunWindow, final_window, holdings_of, is_full, run_window
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.worker_windows import (
+    Holdings,
+    RunWindow,
+    final_window,
+    holdings_of,
+    is_full,
+    run_window,
+)
 
 pytestmark = pytest.mark.quick
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 from support.simulated_runs import scripted, simulated, took, workload
 
-from labkit.results.focus import class_groups
-from labkit.results.measures import (
+from labkit.results.ranking.focus import class_groups
+from labkit.results.ranking.measures import (
     BURST_TIME,
     DROPPED,
     DUPLICATES,

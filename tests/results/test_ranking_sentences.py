@@ -6,11 +6,19 @@ from dataclasses import replace
 import pytest
 from support.simulated_runs import scripted, simulated, took, uneven, workload
 
-from labkit.results import ranking_text, timing_causes
-from labkit.results.answer import Answer, Lead, answer_of, close_rivals, compromise, large_gap
-from labkit.results.measures import DROPPED, DUPLICATES, FINISH_MEAN, LONGEST_WAIT, OUT_OF_ORDER, TOTAL_TIME
-from labkit.results.verdict import TradeOff, Verdict
-from labkit.results.word_budget import Priority, Sentence
+from labkit.results.ranking.measures import (
+    DROPPED,
+    DUPLICATES,
+    FINISH_MEAN,
+    LONGEST_WAIT,
+    OUT_OF_ORDER,
+    TOTAL_TIME,
+)
+from labkit.results.ranking.verdict import TradeOff, Verdict
+from labkit.results.verdict_causes import timing_causes
+from labkit.results.verdict_wording import ranking_text
+from labkit.results.verdict_wording.answer import Answer, Lead, answer_of, close_rivals, compromise, large_gap
+from labkit.results.verdict_wording.word_budget import Priority, Sentence
 
 pytestmark = pytest.mark.quick
 

@@ -7,7 +7,7 @@ import pytest
 from support.error_messages import explains
 
 from labkit.errors import SavedRunError
-from labkit.results import saved_folder
+from labkit.results.saved_files import saved_folder
 
 pytestmark = pytest.mark.quick
 

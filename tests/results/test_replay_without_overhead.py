@@ -3,8 +3,8 @@
 import pytest
 
 from labkit.ledger import Span
-from labkit.results.overhead import PlannedTimes, overhead_text, without_overhead
-from labkit.results.task_measures import TaskTimes
+from labkit.results.run_facts.overhead import PlannedTimes, overhead_text, without_overhead
+from labkit.results.run_facts.task_measures import TaskTimes
 
 pytestmark = pytest.mark.quick
 

@@ -9,9 +9,9 @@ from support.simulated_runs import fault, scripted, simulated, workload
 
 from labkit import tasks
 from labkit.compare import Fault, simulate
-from labkit.results import routing_causes
-from labkit.results.measures import TOTAL_TIME, task_measure
-from labkit.results.routing_causes import JoinedAfterRouting, StaleLoads, WrongQueues
+from labkit.results.ranking.measures import TOTAL_TIME, task_measure
+from labkit.results.verdict_causes import routing_causes
+from labkit.results.verdict_causes.routing_causes import JoinedAfterRouting, StaleLoads, WrongQueues
 
 FINISH = task_measure("p95", "wait")
 

@@ -13,7 +13,7 @@ from labkit.errors import SavedRunError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.events import WHICH_UNKNOWN
 from labkit.loads import Load, Loads, Sample
-from labkit.results.run import Run, warning
+from labkit.results.one_run.run import Run, warning
 
 pytestmark = pytest.mark.quick
 

@@ -5,8 +5,8 @@ from support import tapped_runs
 from support.simulated_runs import scripted, workload
 
 from labkit.ledger import Kind, Ledger
-from labkit.results.facts import RunFacts
-from labkit.results.run_history import BlindSpot, history_of
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import BlindSpot, history_of
 
 pytestmark = pytest.mark.quick
 

@@ -8,8 +8,8 @@ from support.simulated_runs import simulated, workload
 
 from labkit.compare import Comparison
 from labkit.errors import SavedRunError
-from labkit.results.comparison_folder import listed_runs, run_file
-from labkit.results.saved_table import number, read_rows
+from labkit.results.comparisons.comparison_folder import listed_runs, run_file
+from labkit.results.saved_files.saved_table import number, read_rows
 
 pytestmark = pytest.mark.quick
 

@@ -4,7 +4,7 @@ import pytest
 from support.made_up_shifts import CRASHED, SIGTERM, graceful, returning
 
 from labkit.ledger.lab_actions import Action, LabAction
-from labkit.results.task_history import task_history
+from labkit.results.one_run.task_history import task_history
 
 
 @pytest.mark.parametrize("how", ["stopped", SIGTERM, CRASHED])

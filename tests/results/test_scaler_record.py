@@ -5,7 +5,7 @@ from math import inf
 
 import pytest
 
-from labkit.results.scaling import NO_API, NO_PROGRESS, Reading, ScalerSettings, Scaling, Shift
+from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS, Reading, ScalerSettings, Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

@@ -9,13 +9,14 @@ from hypothesis import strategies as st
 from support.simulated_runs import fault, scripted, simulated, workload
 
 from labkit.ledger import Kind
-from labkit.results import Comparison, scaling_causes, timing_causes
-from labkit.results import scaling_findings as kinds
-from labkit.results.cause import Cause
-from labkit.results.focus import Group, class_of
-from labkit.results.measures import TOTAL_TIME, task_measure
-from labkit.results.scaling import NO_API, NO_PROGRESS, Reading, ScalerSettings, Scaling, Shift
-from labkit.results.scaling_shortage import Reason, shortage
+from labkit.results import Comparison
+from labkit.results.ranking.focus import Group, class_of
+from labkit.results.ranking.measures import TOTAL_TIME, task_measure
+from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS, Reading, ScalerSettings, Scaling, Shift
+from labkit.results.verdict_causes import scaling_causes, timing_causes
+from labkit.results.verdict_causes import scaling_findings as kinds
+from labkit.results.verdict_causes.cause import Cause
+from labkit.results.verdict_causes.scaling_shortage import Reason, shortage
 
 pytestmark = pytest.mark.quick
 

@@ -3,8 +3,8 @@
 import pytest
 
 from labkit.ledger import Kind, Ledger
-from labkit.results.facts import RunFacts
 from labkit.results.phrases import speed_up_note
+from labkit.results.run_facts.facts import RunFacts
 
 pytestmark = pytest.mark.quick
 

@@ -12,9 +12,9 @@ from labkit import Strategy, tasks
 from labkit.bench.model_accuracy import random_scenario
 from labkit.compare import simulate
 from labkit.ledger import Kind
-from labkit.results.facts import RunFacts
-from labkit.results.run import Run
-from labkit.results.simulated import Replayed
+from labkit.results.one_run.run import Run
+from labkit.results.one_run.simulated import Replayed
+from labkit.results.run_facts.facts import RunFacts
 
 SHORTCUTS = (
     *("counts", "tasks", "workers", "start", "first_task", "head_start", "downtime", "redelivered", "faults"),

@@ -10,8 +10,8 @@ from support.stories import story
 from labkit.ledger import Kind, WorkerSetup
 from labkit.ledger.roster import Roster
 from labkit.results import Result, Run, Waits
-from labkit.results.scaling import Scaling, Shift
-from labkit.results.strategy_result import with_ideal
+from labkit.results.ranking.strategy_result import with_ideal
+from labkit.results.run_facts.scaling import Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

@@ -7,8 +7,8 @@ from bs4 import BeautifulSoup
 from support import simulated_runs
 from support.simulated_runs import took
 
-from labkit.results.comparison import Comparison
-from labkit.results.comparison_layout import summary
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.comparisons.comparison_layout import summary
 
 pytestmark = pytest.mark.quick
 

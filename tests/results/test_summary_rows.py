@@ -8,9 +8,9 @@ from support.made_up_shifts import graceful, returning
 from support.simulated_runs import in_turns, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
-from labkit.results.comparison import Comparison, Result
-from labkit.results.comparison_summary import key_rows
-from labkit.results.comparison_table import other_differences
+from labkit.results.comparisons.comparison import Comparison, Result
+from labkit.results.comparisons.comparison_summary import key_rows
+from labkit.results.comparisons.comparison_table import other_differences
 
 pytestmark = pytest.mark.quick
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labkit.results.survival_result import OUTCOMES, SurvivalMatrix, SurvivalResult
+from labkit.results.one_run.survival_result import OUTCOMES, SurvivalMatrix, SurvivalResult
 
 pytestmark = pytest.mark.quick
 

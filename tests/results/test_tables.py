@@ -11,7 +11,7 @@ from labkit import tasks
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger
 from labkit.results import tables
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 pytestmark = pytest.mark.quick
 

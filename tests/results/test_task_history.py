@@ -9,9 +9,9 @@ from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.lab_actions import Action, LabAction
-from labkit.results.run import Run
-from labkit.results.scaling import Scaling, Shift
-from labkit.results.task_history import Entry, task_histories, task_history
+from labkit.results.one_run.run import Run
+from labkit.results.one_run.task_history import Entry, task_histories, task_history
+from labkit.results.run_facts.scaling import Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

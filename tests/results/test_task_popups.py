@@ -4,7 +4,7 @@ import pytest
 from support.markup import parse, style_of, text_of
 
 from labkit.ledger import Kind, Ledger
-from labkit.results.task_popups import task_popups
+from labkit.results.one_run.task_popups import task_popups
 
 pytestmark = pytest.mark.quick
 

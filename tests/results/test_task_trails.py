@@ -21,7 +21,7 @@ from labkit.results.explanation.trails import (
     trails_of,
     words_for,
 )
-from labkit.results.facts import RunFacts
+from labkit.results.run_facts.facts import RunFacts
 
 pytestmark = pytest.mark.quick
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from labkit.ledger.worker_setup import Change, Subscription, WorkerSetup
-from labkit.results.conditions import Conditions
-from labkit.results.team import about_team, complete_team
+from labkit.results.run_facts.conditions import Conditions
+from labkit.results.run_facts.team import about_team, complete_team
 
 pytestmark = pytest.mark.quick
 

@@ -6,19 +6,14 @@ import pytest
 from support.simulated_runs import fault, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
-from labkit.results import (
-    Result,
-    circumstances,
-    failure_causes,
-    notes,
-    ranking_text,
-    scaling_causes,
-    verdict_text,
-)
-from labkit.results.answer import answer_of, fragile_lead
-from labkit.results.scaling import NO_PROGRESS, Reading, Scaling, Shift
-from labkit.results.verdict import Verdict
-from labkit.results.word_budget import Priority, Sentence, within_budget
+from labkit.results import Result
+from labkit.results.ranking.verdict import Verdict
+from labkit.results.run_facts import notes
+from labkit.results.run_facts.scaling import NO_PROGRESS, Reading, Scaling, Shift
+from labkit.results.verdict_causes import failure_causes, scaling_causes
+from labkit.results.verdict_wording import circumstances, ranking_text, verdict_text
+from labkit.results.verdict_wording.answer import answer_of, fragile_lead
+from labkit.results.verdict_wording.word_budget import Priority, Sentence, within_budget
 
 pytestmark = pytest.mark.quick
 

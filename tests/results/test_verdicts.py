@@ -8,9 +8,9 @@ from support.made_up_runs import done, ledger_of
 from support.simulated_runs import simulated, took, workload
 
 from labkit.ledger import Kind, Ledger
-from labkit.results.comparison import Comparison, Result
-from labkit.results.run import Run
-from labkit.results.task_measures import Waits
+from labkit.results.comparisons.comparison import Comparison, Result
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.task_measures import Waits
 
 pytestmark = pytest.mark.quick
 

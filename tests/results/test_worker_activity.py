@@ -5,7 +5,7 @@ from support.simulated_runs import fault, scripted, simulated, workload
 from support.stories import story
 
 from labkit.ledger import Kind
-from labkit.results import worker_activity as activity
+from labkit.results.run_facts import worker_activity as activity
 
 pytestmark = pytest.mark.quick
 

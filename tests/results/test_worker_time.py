@@ -5,10 +5,10 @@ from support.simulated_runs import scripted, workload
 from support.tapped_runs import ledger as tapped
 
 from labkit.ledger import Kind
-from labkit.results import cost
-from labkit.results.cost import interruptions
-from labkit.results.facts import RunFacts
-from labkit.results.scaling import Scaling, Shift
+from labkit.results.run_facts import cost
+from labkit.results.run_facts.cost import interruptions
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.scaling import Scaling, Shift
 
 pytestmark = pytest.mark.quick
 

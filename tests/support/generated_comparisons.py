@@ -9,8 +9,8 @@ from labkit.loads import Load, Loads, Sample, total
 from labkit.loads.load import Balance
 from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
-from labkit.results.comparison import Comparison, Result
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison, Result
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 NAMES = (

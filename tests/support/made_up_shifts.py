@@ -11,8 +11,8 @@ from labkit.loads import Load, Loads, Sample, total
 from labkit.loads.load import Balance
 from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
-from labkit.results.run import Run
-from labkit.results.scaling import Scaling, Shift
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.scaling import Scaling, Shift
 from labkit.tasks import Task
 
 QUEUE = "lane-1/tasks"

@@ -2,7 +2,7 @@
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.routing import Subscription
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 

@@ -10,7 +10,7 @@ from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.ledger.limits import ChannelLimits, ConsumerLimit, Limits
 from labkit.ledger.routing import QueueSettings, Subscription
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 NAMES = ("Ada", "Ben", "Cleo", "Dev", "w-5", "w-6")

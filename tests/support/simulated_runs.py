@@ -8,8 +8,8 @@ from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads, Sample
 from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
-from labkit.results.comparison import Comparison, Result
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison, Result
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 API_LAG = 1.5  # seconds before the simulated management API has numbers

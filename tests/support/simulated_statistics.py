@@ -12,7 +12,7 @@ from labkit.loads import Load, Loads, Sample, total
 from labkit.loads.load import Balance
 from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 FIRST_TASK = 3.0  # seconds
 NOTHING = Load("")

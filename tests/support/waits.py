@@ -1,7 +1,7 @@
 """Runs in which it matters when a task's wait begins and when it ends."""
 
 from labkit.ledger import Kind, Ledger
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from support.simulated_runs import workload
 
 # Ada starts the task after 2 seconds and crashes. Ben starts it again after 7 seconds.

@@ -10,7 +10,7 @@ from labkit import charts, management
 from labkit.brokers.faults import short_ack_timeout
 from labkit.commands.tap_table import TapTable
 from labkit.ledger import Outcome
-from labkit.results.task_history import task_history
+from labkit.results.one_run.task_history import task_history
 
 
 def version_of(broker):

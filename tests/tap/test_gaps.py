@@ -15,7 +15,7 @@ from support.waiting import until
 from labkit import charts
 from labkit.ledger import Ledger
 from labkit.management.topology import Topology
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tap import Tap, TcpProxy
 from labkit.tap import tap as tap_module
 from labkit.tap.amqp_frames import HEADER, FrameSplitter

@@ -23,7 +23,7 @@ from labkit.results import Run
 from labkit.results.explanation import dispatch_causes, leftover_causes
 from labkit.results.explanation.dispatch_findings import WaitedForRoom
 from labkit.results.explanation.limit_findings import Capacity
-from labkit.results.worker_windows import final_window
+from labkit.results.run_facts.worker_windows import final_window
 
 SEEDS = int(os.environ.get("LABKIT_TEST_SEEDS", 50))
 BATCH = 25

@@ -13,7 +13,7 @@ from support.waiting import until
 from labkit import charts
 from labkit.commands.tap_table import TapTable
 from labkit.ledger import Kind, Ledger
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tap import Tap
 from labkit.tap.heartbeats import HeartbeatWatch
 

@@ -9,7 +9,7 @@ from support.terminal import Program
 from support.waiting import until
 
 from labkit.ledger import Kind, ledger_file
-from labkit.results.task_history import task_history
+from labkit.results.one_run.task_history import task_history
 
 PROGRAMS = Path(__file__).parent / "programs"
 SUFFIXES = (".DQ", ".XQ", "-reminders", "-reminders.DQ", "-reminders.XQ", ".wait", ".retry.1s", ".failed")

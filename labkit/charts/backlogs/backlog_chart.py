@@ -23,7 +23,7 @@ from labkit.charts.drawing.text_metrics import width_of
 from labkit.charts.drawing.time_scale import SHORT_TIME_LABEL, TIME_LABEL, TimeScale
 from labkit.charts.drawing.trouble_text import disconnects, trouble
 from labkit.loads.series import LoadSeries
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 READY = Style("ready", colours.READY)
 UNACKED = Style("unacknowledged", colours.UNACKNOWLEDGED, "//")

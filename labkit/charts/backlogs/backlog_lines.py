@@ -20,12 +20,12 @@ from labkit.charts.waiting_times.waits_text import (
     where_missing,
 )
 from labkit.ledger import Kind
-from labkit.results.chance import may_be_chance
-from labkit.results.comparison import Result
-from labkit.results.facts import RunFacts
-from labkit.results.measures import TOTAL_TIME
+from labkit.results.comparisons.comparison import Result
+from labkit.results.one_run.simulated import SimulatedFacts
 from labkit.results.phrases import quoted
-from labkit.results.simulated import SimulatedFacts
+from labkit.results.ranking.measures import TOTAL_TIME
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.verdict_wording.chance import may_be_chance
 
 MIN_RATIO = 1.25  # between two backlogs, for a title to contrast them
 MIN_DIFFERENCE = 2  # tasks

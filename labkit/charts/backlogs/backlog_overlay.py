@@ -20,10 +20,10 @@ from labkit.charts.drawing.line_labels import LabelColumn, LineLabel, Numbers, m
 from labkit.charts.drawing.strategy_lines import LineStyle, run_styles
 from labkit.charts.drawing.target import Surface, Target
 from labkit.charts.drawing.time_scale import SHORT_TIME_LABEL, TIME_LABEL
-from labkit.results.circumstances import label_warning
-from labkit.results.comparison import Comparison
-from labkit.results.fault_records import OUTAGE, FaultRecord
+from labkit.results.comparisons.comparison import Comparison
 from labkit.results.phrases import one_line, quoted
+from labkit.results.run_facts.fault_records import OUTAGE, FaultRecord
+from labkit.results.verdict_wording.circumstances import label_warning
 
 FROM_SAMPLES = "samples from RabbitMQ"
 HEIGHT = 3.5  # inches

@@ -38,16 +38,16 @@ from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.charts.drawing.target import Surface, Target, render
 from labkit.charts.drawing.text_metrics import SMALL, fit, shorten, width_of
 from labkit.errors import UsageError
-from labkit.results import verdict_text
-from labkit.results.answer import close_rivals
-from labkit.results.chance import is_random
-from labkit.results.circumstances import names, scaler_warning
-from labkit.results.comparison import Comparison
-from labkit.results.measures import WORKER_SECONDS
+from labkit.results.comparisons.comparison import Comparison
 from labkit.results.phrases import quoted
-from labkit.results.ranking_text import close_call_text
-from labkit.results.strategy_result import TIMING_ERROR, Result
-from labkit.results.verdict import Verdict
+from labkit.results.ranking.measures import WORKER_SECONDS
+from labkit.results.ranking.strategy_result import TIMING_ERROR, Result
+from labkit.results.ranking.verdict import Verdict
+from labkit.results.verdict_wording import verdict_text
+from labkit.results.verdict_wording.answer import close_rivals
+from labkit.results.verdict_wording.chance import is_random
+from labkit.results.verdict_wording.circumstances import names, scaler_warning
+from labkit.results.verdict_wording.ranking_text import close_call_text
 
 IdealTimes: TypeAlias = float | Sequence[float | None] | Mapping[str, float]
 

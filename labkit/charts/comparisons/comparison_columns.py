@@ -12,10 +12,8 @@ from labkit.charts.drawing.chart import Style
 from labkit.charts.drawing.chart_input import value_range
 from labkit.charts.drawing.colours import FAINT, NEUTRAL, PALE, PAPER, SHADE, TROUBLE
 from labkit.ledger.evidence import Evidence
-from labkit.results.answer import answer_of
-from labkit.results.cost import scaler_interruptions
-from labkit.results.focus import Group
-from labkit.results.measures import (
+from labkit.results.ranking.focus import Group
+from labkit.results.ranking.measures import (
     DUPLICATES,
     LONGEST_WAIT,
     OUT_OF_ORDER,
@@ -27,9 +25,11 @@ from labkit.results.measures import (
     compares_waits,
     task_measure,
 )
-from labkit.results.strategy_result import Result
-from labkit.results.unseen_work import is_unseen
-from labkit.results.verdict import Verdict
+from labkit.results.ranking.strategy_result import Result
+from labkit.results.ranking.unseen_work import is_unseen
+from labkit.results.ranking.verdict import Verdict
+from labkit.results.run_facts.cost import scaler_interruptions
+from labkit.results.verdict_wording.answer import answer_of
 
 # A bar takes its strategy's color in place of NEUTRAL, and a tint of that color in place of PALE.
 MEASURE = Style("", NEUTRAL)

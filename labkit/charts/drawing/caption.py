@@ -9,10 +9,10 @@ from labkit.base.words import duration, listed, plural
 from labkit.charts.drawing.chart_input import value_range
 from labkit.charts.drawing.text_metrics import fit, width_of
 from labkit.faults import JOIN
-from labkit.results import cost
-from labkit.results.facts import RunFacts
-from labkit.results.fault_records import FaultRecord
 from labkit.results.phrases import time_range
+from labkit.results.run_facts import cost
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.fault_records import FaultRecord
 
 SEPARATOR = " · "
 MAX_SPEEDS_LISTED = 6

@@ -9,8 +9,8 @@ from labkit.base.words import called
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.loads import Loads
-from labkit.results.run import Run
-from labkit.results.run_history import RunHistory, history_of
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.run_history import RunHistory, history_of
 
 
 class HasLedger(Protocol):

@@ -14,9 +14,9 @@ from labkit.charts.drawing.colours import ALARM
 from labkit.charts.drawing.target import Surface, Target
 from labkit.charts.drawing.text_metrics import fit, names_in, shorten, width_of
 from labkit.charts.drawing.time_scale import TimeScale
-from labkit.results.circumstances import about_text, label_caveats, label_warning
-from labkit.results.comparison import Comparison, Result
+from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import one_line
+from labkit.results.verdict_wording.circumstances import about_text, label_caveats, label_warning
 
 COMPACT_SIZE = (8.75, 3.125)  # inches: 840 by 300 CSS pixels
 FROM_WORKERS = "the workers' own records"

@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit.base.words import natural
 from labkit.charts.drawing.colours import PAPER, STRATEGY_COLORS
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 LineStyle = dict[str, Any]  # the keyword arguments of a matplotlib line
 

@@ -11,8 +11,8 @@ from matplotlib.ticker import MaxNLocator
 
 from labkit.base.words import MAX_SECONDS_SHOWN
 from labkit.charts.drawing.text_metrics import width_of
-from labkit.results.facts import RunFacts
 from labkit.results.phrases import SIMULATED_NOTE, speed_up_note
+from labkit.results.run_facts.facts import RunFacts
 
 TIME_LABEL = "Time since the first task was published"
 SHORT_TIME_LABEL = "Time since the first task"

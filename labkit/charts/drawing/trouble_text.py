@@ -9,7 +9,7 @@ from labkit.ledger import Kind
 from labkit.results.explanation import scaler_causes
 from labkit.results.explanation.intervention_text import EXIT_WORDS, Disturbance, Mishap, by_the_lab, lab_did
 from labkit.results.phrases import capitalized
-from labkit.results.run_history import RunHistory
+from labkit.results.run_facts.run_history import RunHistory
 
 MAX_EVENTS = 6  # in a sentence
 

@@ -19,7 +19,7 @@ from labkit.charts.comparisons.comparison_columns import (
 from labkit.charts.drawing.chart import Chart
 from labkit.charts.drawing.comparison_frame import FROM_MODEL, framed
 from labkit.charts.drawing.target import Target
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 
 @runtime_checkable

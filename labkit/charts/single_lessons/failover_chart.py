@@ -10,9 +10,9 @@ from labkit.charts.drawing.colours import DONE, NEUTRAL, SERIES, ink_on
 from labkit.charts.drawing.look import own_style
 from labkit.charts.drawing.text_metrics import width_of
 from labkit.ledger import Counts, Kind
-from labkit.results.failover import Failover
+from labkit.results.one_run.failover import Failover
+from labkit.results.one_run.run import Run
 from labkit.results.phrases import factor_text
-from labkit.results.run import Run
 
 INTERVAL = 0.1  # seconds that a bar counts
 HEIGHTS = (0.6, 1.5, 1.5)  # inches of the leaders, the confirmed messages and the done tasks

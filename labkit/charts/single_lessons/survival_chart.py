@@ -11,7 +11,7 @@ from labkit.charts.drawing.colours import ALARM, PALE, PAPER, READY, TROUBLE
 from labkit.charts.drawing.look import own_style
 from labkit.charts.drawing.text_metrics import width_of
 from labkit.errors import UsageError
-from labkit.results.survival_result import Cell, SurvivalMatrix, SurvivalResult
+from labkit.results.one_run.survival_result import Cell, SurvivalMatrix, SurvivalResult
 
 KEPT = Style("kept", READY)
 LOST = Style("lost", TROUBLE, "//")

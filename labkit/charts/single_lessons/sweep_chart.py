@@ -9,10 +9,10 @@ from labkit.charts.drawing.comparison_frame import note_caveats
 from labkit.charts.drawing.look import own_style
 from labkit.charts.drawing.time_scale import TimeScale
 from labkit.errors import UsageError
-from labkit.results.circumstances import label_caveats
-from labkit.results.comparison import Comparison, Result
-from labkit.results.measures import SWEEP_TIME, THROUGHPUT
-from labkit.results.verdict import Standing
+from labkit.results.comparisons.comparison import Comparison, Result
+from labkit.results.ranking.measures import SWEEP_TIME, THROUGHPUT
+from labkit.results.ranking.verdict import Standing
+from labkit.results.verdict_wording.circumstances import label_caveats
 
 ROW_HEIGHT = 0.46  # inches
 NO_LIMIT = "no limit"

@@ -40,12 +40,12 @@ from labkit.charts.timelines.timeline_labels import GROUND, TimelineLabels
 from labkit.charts.timelines.timeline_layout import Edges, even_rows, lane_counts
 from labkit.charts.timelines.timeline_rows import TimelineRows
 from labkit.charts.timelines.timeline_styles import FAULT_LINE, STYLES, StyledSpans, styled_spans
-from labkit.results.circumstances import label_warning
-from labkit.results.comparison import Comparison, Result
-from labkit.results.fault_records import FaultRecord
-from labkit.results.focus import class_name
+from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import one_line
-from labkit.results.run_history import RunHistory, history_of
+from labkit.results.ranking.focus import class_name
+from labkit.results.run_facts.fault_records import FaultRecord
+from labkit.results.run_facts.run_history import RunHistory, history_of
+from labkit.results.verdict_wording.circumstances import label_warning
 
 IN_ORDER = Style("in order", DONE)
 OVERTAKEN = Style("finished out of order", TROUBLE, "//")

@@ -10,7 +10,7 @@ import numpy as np
 from labkit.charts.drawing.chart import Panel, Style
 from labkit.charts.drawing.colours import MIDDLE, PALE, PAPER
 from labkit.charts.timelines.timeline_ink import POINTS_PER_INCH, draw_bars
-from labkit.results.run_history import RunHistory
+from labkit.results.run_facts.run_history import RunHistory
 
 RUNNING = Style("running", PALE)
 STARTING = Style("starting", PAPER, edge=MIDDLE)

@@ -35,12 +35,12 @@ from labkit.charts.timelines.timeline_layout import (
 from labkit.charts.timelines.timeline_rows import TimelineRows
 from labkit.charts.timelines.timeline_styles import STYLES, StyledSpans, styled_spans
 from labkit.ledger.evidence import Evidence
-from labkit.results.comparison import Comparison
-from labkit.results.measures import TOTAL_TIME
-from labkit.results.pace import difference_in_work, has_programs
-from labkit.results.run_history import RunHistory
-from labkit.results.scaling import Scaling
-from labkit.results.task_popups import task_popups
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.task_popups import task_popups
+from labkit.results.ranking.measures import TOTAL_TIME
+from labkit.results.run_facts.pace import difference_in_work, has_programs
+from labkit.results.run_facts.run_history import RunHistory
+from labkit.results.run_facts.scaling import Scaling
 
 ALL_ROWS = 6.4  # inches that all rows may take together
 THIN_SCALE = 0.19  # of a row's height; rows only get thinner once they take more than ALL_THIN_ROWS together

@@ -10,13 +10,13 @@ from labkit.base.words import plural
 from labkit.charts.drawing.chart_input import value_range
 from labkit.charts.timelines import timeline_text
 from labkit.charts.waiting_times.waits_text import strategies_text
-from labkit.results.circumstances import label_warning
-from labkit.results.comparison import Comparison, Result
-from labkit.results.fault_records import OUTAGE, FaultRecord
-from labkit.results.focus import Group
-from labkit.results.measures import TOTAL_TIME
+from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import SIMULATED, capitalized, quoted, time_range
-from labkit.results.run_history import RunHistory
+from labkit.results.ranking.focus import Group
+from labkit.results.ranking.measures import TOTAL_TIME
+from labkit.results.run_facts.fault_records import OUTAGE, FaultRecord
+from labkit.results.run_facts.run_history import RunHistory
+from labkit.results.verdict_wording.circumstances import label_warning
 
 SIMILAR_TIMES = 1.1  # the factor up to which two times count as about the same
 MIN_TIME_ALONE = 0.2  # the share of a run for which one worker must work alone to be named

@@ -18,7 +18,7 @@ from matplotlib.lines import Line2D
 
 from labkit.charts.drawing.chart import Panel, Style
 from labkit.charts.drawing.colours import INK
-from labkit.results.run_history import RunHistory
+from labkit.results.run_facts.run_history import RunHistory
 
 Bars = npt.NDArray[np.float64]  # a row for each bar: its start, stop, top and bottom
 

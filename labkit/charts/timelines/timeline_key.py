@@ -14,7 +14,7 @@ from labkit.charts.drawing.colours import ALARM
 from labkit.charts.drawing.trouble_text import crash_label, pause_word
 from labkit.charts.timelines.team_marks import KILL_LABEL
 from labkit.charts.timelines.timeline_styles import CROSS, PAUSED, STYLES
-from labkit.results.run_history import RunHistory
+from labkit.results.run_facts.run_history import RunHistory
 
 
 def bar_entries(histories: Sequence[RunHistory], styles: Iterable[Style]) -> list[Style]:

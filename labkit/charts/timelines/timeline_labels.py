@@ -15,7 +15,7 @@ from labkit.charts.timelines.timeline_layout import LOWEST_BAR, NOTE
 from labkit.charts.timelines.timeline_rows import MARK_WIDTH, TimelineRows
 from labkit.ledger import Span
 from labkit.results.explanation.intervention_text import by_the_lab
-from labkit.results.run_history import BlindSpot
+from labkit.results.run_facts.run_history import BlindSpot
 
 GROUND = {"facecolor": PAPER, "edgecolor": "none", "pad": 1}  # behind a text that lies on lines
 ALARMING: dict[str, Any] = {"color": ALARM, "weight": "bold"}

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from labkit.charts.drawing.trouble_text import early_ack_note
 from labkit.charts.timelines.timeline_styles import waited
-from labkit.results.run_history import RunHistory
+from labkit.results.run_facts.run_history import RunHistory
 
 # In inches, if there is room
 ROW = 0.62

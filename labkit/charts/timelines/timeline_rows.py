@@ -20,8 +20,8 @@ from labkit.charts.timelines.timeline_ink import Bars, draw_bars, draw_dividers,
 from labkit.charts.timelines.timeline_layout import LOWEST_ROW, MAX_EMPTY_SLOTS, Edges, WorkerRow
 from labkit.charts.timelines.timeline_styles import CROSS, FAULT_LINE, PAUSED, STYLES, StyledSpans, waited
 from labkit.ledger import Span
-from labkit.results.run_history import RunHistory
-from labkit.results.task_popups import Spot
+from labkit.results.one_run.task_popups import Spot
+from labkit.results.run_facts.run_history import RunHistory
 
 HATCHED_SHARE = 0.3  # of a bar's height
 MAX_CLICKABLE = 1000  # bars

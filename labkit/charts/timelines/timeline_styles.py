@@ -24,7 +24,7 @@ from labkit.charts.drawing.colours import (
     UNKNOWN,
 )
 from labkit.ledger import Kind, Span
-from labkit.results.run_history import RunHistory
+from labkit.results.run_facts.run_history import RunHistory
 
 STYLES = {
     "finished": Style("done", DONE),

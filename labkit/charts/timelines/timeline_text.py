@@ -13,9 +13,9 @@ from labkit.ledger.evidence import Evidence
 from labkit.results.explanation import scaler_causes
 from labkit.results.explanation.account import account_of
 from labkit.results.explanation.ending import HANDLED, Account, Place
+from labkit.results.one_run.run import warning
 from labkit.results.phrases import capitalized
-from labkit.results.run import warning
-from labkit.results.run_history import RunHistory
+from labkit.results.run_facts.run_history import RunHistory
 
 MAX_TASKS = 12  # task numbers in a sentence
 

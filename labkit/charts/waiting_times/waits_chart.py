@@ -36,12 +36,12 @@ from labkit.charts.drawing.text_metrics import width_of
 from labkit.charts.drawing.time_scale import DAY, HOUR, MINUTE, UNITS, TimeUnit
 from labkit.charts.waiting_times import waits_text
 from labkit.charts.waiting_times.waits_text import WaitLine
-from labkit.results.circumstances import label_warning
-from labkit.results.comparison import Comparison
-from labkit.results.focus import Group
-from labkit.results.measures import NOISE_SECONDS
+from labkit.results.comparisons.comparison import Comparison
 from labkit.results.phrases import one_line
-from labkit.results.task_measures import nearest_rank
+from labkit.results.ranking.focus import Group
+from labkit.results.ranking.measures import NOISE_SECONDS
+from labkit.results.run_facts.task_measures import nearest_rank
+from labkit.results.verdict_wording.circumstances import label_warning
 
 # All in inches, for one panel
 HEIGHT = 3.4

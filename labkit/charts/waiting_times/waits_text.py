@@ -10,12 +10,12 @@ from labkit.base.words import called, duration, listed, natural, plural, some
 from labkit.charts.drawing.chart_input import value_range
 from labkit.charts.drawing.comparison_frame import missing_label
 from labkit.ledger import Kind
-from labkit.results.chance import clear_lead, is_random
-from labkit.results.comparison import Comparison, Result
-from labkit.results.facts import RunFacts
-from labkit.results.focus import Group, key_of
-from labkit.results.measures import MIN_TASKS_FOR_P95, Measure, task_measure
+from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import capitalized, one_line, quoted
+from labkit.results.ranking.focus import Group, key_of
+from labkit.results.ranking.measures import MIN_TASKS_FOR_P95, Measure, task_measure
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.verdict_wording.chance import clear_lead, is_random
 
 MAX_NAMES_LENGTH = 56  # characters of a list of strategies in a title
 MAX_CUSTOMERS_NAMED = 3

@@ -22,9 +22,9 @@ from labkit.charts.worker_loads import loads_findings, loads_text
 from labkit.charts.worker_loads.worker_totals import WorkerTotals, totals_sentence, totals_title
 from labkit.charts.worker_loads.worker_totals_bars import draw_bars
 from labkit.loads.series import LoadSeries
-from labkit.results.comparison import Comparison
-from labkit.results.cost import scaler_interruptions
+from labkit.results.comparisons.comparison import Comparison
 from labkit.results.phrases import one_line, quoted
+from labkit.results.run_facts.cost import scaler_interruptions
 
 
 def comparison_totals(comparison: Comparison, *, compact: bool = False) -> Chart:

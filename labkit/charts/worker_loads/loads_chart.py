@@ -28,9 +28,9 @@ from labkit.charts.worker_loads.loads_figure import FORMS, LoadChart, draw_on
 from labkit.charts.worker_loads.loads_run import RunLoads
 from labkit.loads import Loads
 from labkit.loads.series import LoadSeries
-from labkit.results.circumstances import about_text, label_caveats, label_warning
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 from labkit.results.phrases import one_line
+from labkit.results.verdict_wording.circumstances import about_text, label_caveats, label_warning
 
 _Style = Literal["areas", "heatmap"]
 

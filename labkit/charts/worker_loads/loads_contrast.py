@@ -10,8 +10,8 @@ from labkit.charts.worker_loads import loads_findings, loads_peaks
 from labkit.charts.worker_loads.loads_run import RunLoads
 from labkit.loads import patterns
 from labkit.loads.curve import Peak, highest
-from labkit.results import cost
 from labkit.results.phrases import quoted
+from labkit.results.run_facts import cost
 
 MIN_SAVING = 0.05  # of the cost
 MIN_LONGER_WAIT = 1.15  # times as long

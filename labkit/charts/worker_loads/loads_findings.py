@@ -15,9 +15,9 @@ from labkit.loads import patterns, total
 from labkit.loads.curve import Curve, Peak
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import uneven_load
-from labkit.results import scaling_causes
 from labkit.results.explanation import scaler_causes
 from labkit.results.phrases import capitalized
+from labkit.results.verdict_causes import scaling_causes
 
 MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second

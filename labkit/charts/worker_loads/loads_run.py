@@ -14,7 +14,7 @@ from labkit.ledger.evidence import Evidence
 from labkit.loads.curve import Period, Step
 from labkit.loads.rows import Row, worker_row
 from labkit.loads.series import LoadSeries
-from labkit.results import cost
+from labkit.results.run_facts import cost
 
 
 class RunLoads:

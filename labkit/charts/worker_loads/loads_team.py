@@ -10,7 +10,7 @@ from itertools import pairwise
 from labkit.charts.drawing.chart_input import ChartInput
 from labkit.loads.curve import Period, Step, merged
 from labkit.loads.series import LoadSeries
-from labkit.results import cost
+from labkit.results.run_facts import cost
 
 
 def series_of(run: ChartInput) -> LoadSeries:

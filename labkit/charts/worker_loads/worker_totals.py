@@ -9,8 +9,8 @@ from typing import NamedTuple
 from labkit.base.words import called, listed, plural
 from labkit.charts.drawing.chart_input import ChartInput
 from labkit.faults import JOIN
-from labkit.results.fault_records import OWN_CRASH
 from labkit.results.phrases import capitalized, quoted
+from labkit.results.run_facts.fault_records import OWN_CRASH
 
 EVEN_SPREAD = 0.15  # of an even share: counts that differ by no more are called even
 MIN_SPEED_EFFECT = 1.5  # the ratio between fast and slow workers' counts from which a title names their speed

@@ -16,7 +16,7 @@ from labkit.charts.drawing.comparison_frame import TWO_LINES, missing_label, row
 from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.charts.drawing.text_metrics import SMALL, names_in, width_of
 from labkit.charts.worker_loads.worker_totals import WorkerTotals, shared_speeds
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
 
 CRASHED = Style("crashed", TROUBLE, marker="X")
 BAR_SHARE = 0.82  # of a worker's place in a row

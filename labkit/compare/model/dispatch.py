@@ -31,7 +31,7 @@ from labkit.compare.model.routing import Router
 from labkit.compare.model.shortcuts import shortcut
 from labkit.compare.model.sleepers import Sleepers
 from labkit.compare.model.topology import NO_LIMIT, Consumer, ModelQueue, ModelTopology
-from labkit.results.simulated import Replayed, Seconds
+from labkit.results.one_run.simulated import Replayed, Seconds
 
 # Seconds that a delivery or an acknowledgement takes between a worker and a broker on the same machine
 BROKER_DELAY = 0.0004

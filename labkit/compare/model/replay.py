@@ -16,9 +16,9 @@ from labkit.compare.strategy import Strategy
 from labkit.compare.support.checking import check_model
 from labkit.ledger.roster import Roster
 from labkit.ledger.worker_setup import setup_of
-from labkit.results.simulated import Replayed, SimulatedRun, SimulatedWorkload
-from labkit.results.strategy_result import Result
-from labkit.results.team import about_team
+from labkit.results.one_run.simulated import Replayed, SimulatedRun, SimulatedWorkload
+from labkit.results.ranking.strategy_result import Result
+from labkit.results.run_facts.team import about_team
 
 
 def replay(

@@ -10,7 +10,7 @@ import numpy as np
 
 from labkit.compare.feasibility import checked_chooser
 from labkit.compare.strategy import Strategy
-from labkit.results.simulated import Seconds
+from labkit.results.one_run.simulated import Seconds
 from labkit.tasks import Task
 
 # Fitted to races on a broker that collects statistics every second.

@@ -10,7 +10,7 @@ import numpy as np
 
 from labkit.compare.model.routing import Router
 from labkit.compare.model.topology import NO_LIMIT, ModelTopology
-from labkit.results.simulated import Replayed, Seconds
+from labkit.results.one_run.simulated import Replayed, Seconds
 
 
 def shortcut(

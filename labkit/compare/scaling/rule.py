@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 
 from labkit.compare.scaling.strategy import Autoscale
-from labkit.results.scaling import ScalerSettings
+from labkit.results.run_facts.scaling import ScalerSettings
 
 
 class ScalingRule:

@@ -13,8 +13,8 @@ from labkit.compare.scaling.team import ScaledTeam
 from labkit.errors import LabError
 from labkit.lab import Lab
 from labkit.management import Management
-from labkit.results.cost import CUT_SHORT
-from labkit.results.scaling import NO_API, NO_PROGRESS, Reading, Scaling
+from labkit.results.run_facts.cost import CUT_SHORT
+from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS, Reading, Scaling
 
 MAX_FRUITLESS_ROUNDS = 3  # times in a row that the scaler removes every worker before any task finishes
 MAX_API_DELAY = 10.0  # seconds; with RabbitMQ's defaults, a count can be two five-second samples old

@@ -13,7 +13,7 @@ from labkit.compare.scaling.strategy import Autoscale
 from labkit.errors import BrokerError, LabError
 from labkit.faults import FAULTS
 from labkit.lab import Lab
-from labkit.results.scaling import Shift
+from labkit.results.run_facts.scaling import Shift
 
 WATCH_INTERVAL = 0.02  # seconds
 # An idle worker gets at least this long to close its connection, however short the grace period is.

@@ -25,7 +25,7 @@ from labkit.compare.utilization import as_stream, at_utilization, capacity_note,
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import Fault
 from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity
-from labkit.results.notes import SPLIT_NOTE
+from labkit.results.run_facts.notes import SPLIT_NOTE
 from labkit.tasks import Task, poisson_arrivals
 from labkit.tasks.patterns import Pattern, pattern_of
 from labkit.tasks.poisson_arrivals import POISSON

@@ -13,7 +13,6 @@ import numpy as np
 
 from labkit.compare.studies.varied import IN_SECONDS
 from labkit.errors import SavedRunError
-from labkit.results import saved_folder, saved_table
 from labkit.results.curves import text
 from labkit.results.curves.chance import Estimate
 from labkit.results.curves.curves import (
@@ -28,6 +27,7 @@ from labkit.results.curves.curves import (
     Summary,
 )
 from labkit.results.curves.tables import SUFFIXES, as_csv
+from labkit.results.saved_files import saved_folder, saved_table
 
 TABLE_FILE = "curves.csv"
 SAMPLE_FILE = "study.json"

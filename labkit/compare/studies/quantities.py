@@ -9,10 +9,10 @@ from labkit.base.words import brief, some
 from labkit.compare.model.replay import simulated_result
 from labkit.compare.planning import ComparisonPlan
 from labkit.errors import UsageError
-from labkit.results import focus
-from labkit.results.comparison_records import MAX_CLASSES
+from labkit.results.comparisons.comparison_records import MAX_CLASSES
 from labkit.results.curves.curves import AVERAGE_FINISH, AVERAGE_WAIT, OUT_OF_ORDER, TOTAL_TIME, Quantity
-from labkit.results.simulated import SimulatedWorkload
+from labkit.results.one_run.simulated import SimulatedWorkload
+from labkit.results.ranking import focus
 from labkit.tasks import Task
 
 # The parts of a measure's name, with their words in a column's name and in a sentence

@@ -16,11 +16,11 @@ from labkit.compare.studies.design import Design, Setup
 from labkit.compare.studies.quantities import measured_classes
 from labkit.compare.support.checking import check_model
 from labkit.compare.utilization import dots_per_second
-from labkit.results import comparison_records
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons import comparison_records
+from labkit.results.comparisons.comparison import Comparison
 from labkit.results.curves.curves import LOAD, TREND, WORK
-from labkit.results.simulated import Replayed, Seconds, SimulatedWorkload
-from labkit.results.task_measures import nearest_rank
+from labkit.results.one_run.simulated import Replayed, Seconds, SimulatedWorkload
+from labkit.results.run_facts.task_measures import nearest_rank
 from labkit.tasks import Task
 from labkit.tasks.schedule import Schedule, jain, slot_speeds
 

@@ -20,10 +20,10 @@ from labkit.compare.studies.design import Design, design_study
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.lab.fault_schedule import Fault
-from labkit.results import saved_folder
-from labkit.results.comparison import WIDTH
+from labkit.results.comparisons.comparison import WIDTH
 from labkit.results.curves import tables, text
 from labkit.results.curves.curves import Curves
+from labkit.results.saved_files import saved_folder
 from labkit.tasks import Task
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ import io
 from labkit import survival, tasks
 from labkit.errors import FeatureRefusedError
 from labkit.lab import Lab
-from labkit.results.survival_result import SurvivalMatrix
+from labkit.results.one_run.survival_result import SurvivalMatrix
 
 PUBLISH_INTERVAL = 0.5  # seconds, so that the room can watch each queue fill
 

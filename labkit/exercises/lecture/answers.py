@@ -12,8 +12,8 @@ from labkit.exercises.shared.total_times import nearest_option, time_compared
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
-from labkit.results.run import Run
-from labkit.results.survival_result import SurvivalMatrix
+from labkit.results.one_run.run import Run
+from labkit.results.one_run.survival_result import SurvivalMatrix
 
 SAFE_COMBINATION = ("durable queue", "persistent messages")
 TOTAL_TIMES = ("about 8 seconds", "about 16 seconds", "about 24 seconds", "about 32 seconds")

@@ -8,7 +8,7 @@ from dataclasses import replace
 from labkit.base.progress import waiting
 from labkit.lab import Lab
 from labkit.ledger.worker_setup import WorkerSetup
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 NAME = "no limit"

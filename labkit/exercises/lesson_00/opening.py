@@ -2,7 +2,7 @@
 
 from labkit.exercises.shared.openings import run_producer, start_workers
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "Each numbered box is an email on its way from the producer, through the queue, to a worker named Ada. You'll "

@@ -8,7 +8,7 @@ from labkit.exercises.shared import shares
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def reveal_who(lab: Lab, prediction: Prediction, run: Run) -> None:

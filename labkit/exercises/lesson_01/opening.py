@@ -3,7 +3,7 @@
 from labkit import tasks
 from labkit.exercises.shared.openings import run_one_at_a_time
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = "Ada takes one task at a time, and tasks arrive faster than she can process them. She needs help."
 

@@ -14,7 +14,7 @@ from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 texts = Texts("lesson_02")
 before, pager = texts.questions("before", "pager")

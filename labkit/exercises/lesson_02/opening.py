@@ -2,7 +2,7 @@
 
 from labkit import tasks
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "Ben uses <code>auto_ack=True</code>. As long as nothing goes wrong, he looks like any other worker."

@@ -18,7 +18,7 @@ from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import WorkerTrial, try_worker
 from labkit.lab import Lab
 from labkit.programs.program import Program
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tap import amqp_events
 
 texts = Texts("lesson_03")

@@ -11,7 +11,7 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.programs.program import Program
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def reveal_kill(lab: Lab, prediction: Prediction, run: Run) -> None:

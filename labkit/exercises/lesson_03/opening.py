@@ -3,7 +3,7 @@
 from labkit import tasks
 from labkit.exercises.shared.openings import start_workers
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "Ada and Ben run this lesson's <code>worker.py</code>, which acknowledges each task after the work is done. "

@@ -9,7 +9,7 @@ from labkit.exercises import lesson_03b
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def reveal_whom(lab: Lab, prediction: Prediction, run: Run) -> None:

@@ -3,7 +3,7 @@
 from labkit.exercises import lesson_03b
 from labkit.exercises.shared.openings import start_workers
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = "Ada runs this lesson's <code>worker.py</code> on six valid emails. Later, she'll get one that can't be sent."
 

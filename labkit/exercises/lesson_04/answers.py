@@ -12,8 +12,8 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims
 from labkit.programs.program import Program
-from labkit.results.run import Run
-from labkit.results.survival_result import SurvivalMatrix
+from labkit.results.one_run.run import Run
+from labkit.results.one_run.survival_result import SurvivalMatrix
 
 
 def reveal_restart(lab: Lab, prediction: Prediction, survived: SurvivalMatrix) -> None:

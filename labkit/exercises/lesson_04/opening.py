@@ -2,7 +2,7 @@
 
 from labkit.exercises.shared.openings import run_producer
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = "No worker is running, so the emails pile up in the queue. RabbitMQ hasn't been restarted yet."
 

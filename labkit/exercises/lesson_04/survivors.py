@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit.base.words import plural
-from labkit.results.survival_result import SurvivalMatrix, SurvivalResult
+from labkit.results.one_run.survival_result import SurvivalMatrix, SurvivalResult
 
 
 def explain_survivors(matrix: SurvivalMatrix) -> str:

@@ -10,8 +10,8 @@ from labkit.exercises.shared.total_times import nearest_option, time_compared
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
-from labkit.results.comparison import Comparison
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.run import Run
 from labkit.tasks.task import Task
 
 TOTAL_TIMES = ("about 8 seconds", "about 5 seconds", "about 3 seconds")

@@ -16,7 +16,7 @@ from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.ledger import Kind
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 texts = Texts("lesson_05b")
 before, pager = texts.questions("before", "pager")

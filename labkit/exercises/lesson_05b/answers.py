@@ -13,8 +13,8 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
 from labkit.plan import StrategyPlan
-from labkit.results.comparison import Comparison
-from labkit.results.run import Run
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.run import Run
 from labkit.tasks.task import Task
 
 

@@ -2,7 +2,7 @@
 
 from labkit import tasks
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = "With round-robin, short emails wait behind long reports."
 

@@ -13,7 +13,7 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
 from labkit.programs.program import Program
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 TIMER_TOLERANCE = 0.02  # seconds by which a measured delay may fall short
 

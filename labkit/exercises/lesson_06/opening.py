@@ -3,7 +3,7 @@
 from labkit.exercises import lesson_06
 from labkit.exercises.shared.openings import start_workers
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "Ada runs the <code>worker.py</code> that you'll have by the end of this lesson. Two emails have no "

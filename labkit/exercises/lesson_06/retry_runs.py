@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def start_times(run: Run) -> dict[str, list[float]]:

@@ -2,7 +2,7 @@
 
 from labkit.exercises.shared.openings import run_producer, start_workers
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "This lesson's <code>producer.py</code> waits for RabbitMQ to confirm each email before it publishes the "

@@ -16,7 +16,7 @@ from labkit.exercises.shared.exercise import Function
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.ledger import Kind
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks.handlers import HANDLERS
 
 __all__ = ["failures", "prometheus", "watch"]  # the notebook finds them here

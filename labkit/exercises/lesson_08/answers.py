@@ -19,7 +19,7 @@ from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.programs.program import Program
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 RATE_SPAN = 3  # readings over which the ack rate is taken, as in the lesson's chart
 REPORT_LINE = re.compile(r"^(\S+): (ok|ALERT.*)$", re.MULTILINE)  # of watch.py

@@ -2,7 +2,7 @@
 
 from labkit import tasks
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = "Ada stops after a few tasks. The producer keeps publishing, and nobody gets an error."
 

@@ -2,7 +2,7 @@
 
 from labkit import tasks
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = "These orders pass through a queue that is replicated on three nodes. So far, all three are up."
 NODES = 3

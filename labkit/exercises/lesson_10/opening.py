@@ -2,7 +2,7 @@
 
 from labkit import tasks
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = "Each order crosses the network twice: from the shop to RabbitMQ, and from RabbitMQ to the kitchen."
 

@@ -10,7 +10,7 @@ from labkit.exercises.lesson_11.shop_effects import Effects, Shop
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import Prediction
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CUSTOMER = "rosalind@example.org"
 

@@ -4,7 +4,7 @@ import time
 
 from labkit.exercises import lesson_11
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "Three copies of this lesson's <code>service.py</code> process orders on a day when nothing goes wrong."

@@ -8,7 +8,7 @@ from labkit.lab import Lab, survival
 from labkit.ledger import Event, Kind
 from labkit.ledger.lab_actions import Action
 from labkit.programs.program import Program
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 QUEUE = "orders"  # service.py declares it
 ORDERS = 24

@@ -15,7 +15,7 @@ from labkit.exercises import lesson_12
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 class Rates(Protocol):

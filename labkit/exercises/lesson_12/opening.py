@@ -3,7 +3,7 @@
 from labkit import tasks
 from labkit.exercises.shared.openings import run_one_at_a_time
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "One worker gets through a batch, one task at a time. Its throughput is the number of tasks that it finishes "

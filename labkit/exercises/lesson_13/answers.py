@@ -17,9 +17,9 @@ from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.management.api_objects import FRESH_AGE
 from labkit.plan import Plan, waited
-from labkit.results.comparison import Comparison
-from labkit.results.run import Run
-from labkit.results.strategy_result import Result
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.run import Run
+from labkit.results.ranking.strategy_result import Result
 
 GROWTH = (
     1.25  # a backlog counts as growing if the second half of the arrivals multiplies it by more than this

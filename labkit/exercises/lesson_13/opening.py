@@ -3,7 +3,7 @@
 from labkit.exercises import lesson_13
 from labkit.exercises.shared.openings import run_one_at_a_time
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "Orders arrive at random, and four workers are busy about half of the time. Choose a slower speed to follow "

@@ -12,7 +12,7 @@ from labkit.base.words import duration, listed, plural
 from labkit.exercises import lesson_14
 from labkit.lab import Lab
 from labkit.lesson import Prediction
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 
 def reveal_double_click(

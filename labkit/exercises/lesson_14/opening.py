@@ -6,7 +6,7 @@ import requests
 
 from labkit.exercises import lesson_14
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 CAPTION = (
     "Customers order four reports from this lesson's web application, and Ada generates them one at a time."

@@ -8,7 +8,7 @@ starts. It must not answer any of the lesson's predictions, and its caption must
 from collections.abc import Sequence
 
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 
 

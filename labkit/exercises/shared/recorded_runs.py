@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 FOLDER = Path(__file__).parents[1]  # has a folder for each lesson
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit.base.words import plural
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 MAX_TASKS_LISTED = 24
 

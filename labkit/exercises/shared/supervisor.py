@@ -10,7 +10,7 @@ from labkit.errors import ProgramError
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 
 END_TIMEOUT = 1.0  # seconds in which the lab notices that a worker has exited
 RESTART_DELAY = 0.5  # seconds between a crash and the restart, long enough to see

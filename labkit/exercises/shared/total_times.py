@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 
 from labkit.base.words import plural
-from labkit.results.pace import difference_in_work
-from labkit.results.run import Run
-from labkit.results.run_history import history_of
+from labkit.results.one_run.run import Run
+from labkit.results.run_facts.pace import difference_in_work
+from labkit.results.run_facts.run_history import history_of
 
 
 def nearest_option(seconds: float, options: Sequence[str], originals: Sequence[str]) -> str:

@@ -14,7 +14,7 @@ import numpy as np
 from labkit.base.words import listed
 from labkit.results.curves import chance
 from labkit.results.curves.chance import Estimate, Samples
-from labkit.results.measures import NOISE_SECONDS, TOTAL_TIME_NOISE, WAIT_NOISE
+from labkit.results.ranking.measures import NOISE_SECONDS, TOTAL_TIME_NOISE, WAIT_NOISE
 
 # These samples aren't measures, but evidence about the backlog.
 LOAD = "_load"  # the work that arrives per second, divided by what the workers can do; NaN if it's unknown

@@ -13,7 +13,7 @@ import numpy as np
 
 from labkit.base.frames import TEXT, data_frame, frame_of_rows
 from labkit.base.words import csv_text
-from labkit.results.comparison_records import DTYPES
+from labkit.results.comparisons.comparison_records import DTYPES
 from labkit.results.curves.curves import Curves, Point, Quantity
 from labkit.results.phrases import one_line
 from labkit.results.table_text import text_table

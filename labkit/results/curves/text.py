@@ -11,8 +11,8 @@ import numpy as np
 from labkit.base.words import duration, plural, some
 from labkit.results.curves.curves import PLACES, WORK, Curves, Dot, Point
 from labkit.results.curves.leads import lowest_curves, open_rivals
-from labkit.results.overhead import overhead_text
 from labkit.results.phrases import capitalized, quoted
+from labkit.results.run_facts.overhead import overhead_text
 
 MAX_RIVALS = 2  # over which a hint says where the lead may be chance
 MAY_BE_CHANCE = ", but that may be chance"

@@ -15,8 +15,8 @@ from labkit.results.explanation.ending import Account, Ending, Place, Tasks
 from labkit.results.explanation.intervention_text import Disturbance
 from labkit.results.explanation.tally import REJECTED, RETRYING, Sightings, Tally, tally_of
 from labkit.results.explanation.trails import Removal, held_until_cleanup, removals_of
-from labkit.results.facts import RunFacts
-from labkit.results.run_history import history_of
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import history_of
 
 MIN_LOOP_DELIVERIES = 3  # from which it's worth saying how often a task was delivered
 MANY_DELIVERIES = 9  # from which that matters more than the other redelivered tasks

@@ -14,8 +14,8 @@ from labkit.ledger.interventions import Intervention
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.task_states import DISCONNECTS
 from labkit.ledger.worker_record import Delivery
-from labkit.results.facts import RunFacts
-from labkit.results.run_history import OUTAGE_MARGIN, is_scale_down
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import OUTAGE_MARGIN, is_scale_down
 
 # Seconds between a closure, the requeuing that it causes, and the end of the connection
 CLOSING_TIME = 1.0

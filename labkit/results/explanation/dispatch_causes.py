@@ -21,9 +21,9 @@ from labkit.results.explanation.dispatch_findings import (
 from labkit.results.explanation.disturbances import disturbances_of
 from labkit.results.explanation.limit_causes import compared_limits, unusual_capacities
 from labkit.results.explanation.sharing import Sharing
-from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
-from labkit.results.run_history import history_of
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import history_of
 
 # In a shorter run, the time that workers spend idle is mostly the broker's and the computer's overhead.
 MIN_BUSY_SECONDS = 0.1

@@ -16,7 +16,7 @@ from labkit.results.explanation.departures import Departure, deeds_of, deliverie
 from labkit.results.explanation.intervention_text import Disturbance, Mishap, MissedCrash, Moment
 from labkit.results.explanation.trails import any_departures
 from labkit.results.explanation.wording import MAX_REASON_LENGTH, as_plain_text
-from labkit.results.facts import RunFacts
+from labkit.results.run_facts.facts import RunFacts
 
 # These are worth a mention even if they don't end a connection.
 _OTHER_ACTIONS = (Action.SILENCE, Action.DELAY, Action.LIMIT, Action.KILL_NODE, Action.END_LOOP)

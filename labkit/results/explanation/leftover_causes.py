@@ -24,10 +24,10 @@ from labkit.results.explanation.leftover_findings import (
     WaitingElsewhere,
 )
 from labkit.results.explanation.trails import Trail, receivers, trails_behind, trails_of
-from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
-from labkit.results.run_history import history_of
-from labkit.results.worker_windows import is_full, limits_of
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import history_of
+from labkit.results.run_facts.worker_windows import is_full, limits_of
 
 
 def _with_outcome(facts: RunFacts, outcome: Outcome) -> list[Trail]:

@@ -9,9 +9,9 @@ from math import inf
 from labkit.ledger.windows import ignored_by_quorum_queues
 from labkit.results.explanation.limit_findings import Capacity, FullWindow, MixedLimits, UnusedLimit
 from labkit.results.explanation.sharing import Sharing
-from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
-from labkit.results.worker_windows import (
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.worker_windows import (
     DELIVERIES,
     RunWindow,
     final_window,

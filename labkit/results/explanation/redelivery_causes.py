@@ -34,8 +34,8 @@ from labkit.results.explanation.trails import (
     trails_of,
     words_for,
 )
-from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
+from labkit.results.run_facts.facts import RunFacts
 
 
 def _successors(facts: RunFacts) -> dict[Delivery, Delivery]:

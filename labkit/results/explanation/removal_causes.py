@@ -27,8 +27,8 @@ from labkit.results.explanation.trails import (
     trails_of,
     words_for,
 )
-from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
+from labkit.results.run_facts.facts import RunFacts
 
 _LIMITS = (Removal.DELIVERY_LIMIT, Removal.QUEUE_LIMIT)
 # The removals that go through a queue's dead-letter exchange, if it has one

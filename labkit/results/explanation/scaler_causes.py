@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labkit.results import cost
 from labkit.results.explanation.wording import times
-from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
-from labkit.results.run_history import history_of
-from labkit.results.scaling import NO_API
+from labkit.results.run_facts import cost
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import history_of
+from labkit.results.run_facts.scaling import NO_API
 
 
 @dataclass(frozen=True)

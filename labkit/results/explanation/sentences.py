@@ -15,8 +15,8 @@ from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.disturbances import disturbances_of, missed_crashes
 from labkit.results.explanation.intervention_text import joined
 from labkit.results.explanation.wording import sentence_case
-from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
+from labkit.results.run_facts.facts import RunFacts
 
 MAX_SENTENCES = 4  # not counting the surprises, which are never left out
 # In the order in which they are told. If there are too many, those at the end are left out.

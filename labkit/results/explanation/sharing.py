@@ -9,12 +9,12 @@ from math import inf
 
 from labkit.ledger import Kind
 from labkit.ledger.evidence import Evidence
-from labkit.results import worker_activity
 from labkit.results.explanation.departures import deliveries_of
 from labkit.results.explanation.trails import trails_of
-from labkit.results.facts import RunFacts
-from labkit.results.run_history import history_of
-from labkit.results.worker_windows import DELIVERIES, RELEASES, holdings_of, run_window
+from labkit.results.run_facts import worker_activity
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.run_history import history_of
+from labkit.results.run_facts.worker_windows import DELIVERIES, RELEASES, holdings_of, run_window
 
 
 class Sharing:

@@ -24,10 +24,10 @@ from labkit.results.explanation.surprise_findings import (
     TookNoTime,
 )
 from labkit.results.explanation.wording import TaskWords
-from labkit.results.facts import RunFacts
 from labkit.results.finding import Finding
-from labkit.results.pace import has_programs, times_as_long
-from labkit.results.worker_windows import limits_of
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.pace import has_programs, times_as_long
+from labkit.results.run_facts.worker_windows import limits_of
 
 CONNECTION_FORCED = 320  # the reply code of a shutdown
 MAX_ERRORS = 2  # kinds of exception that get a sentence each

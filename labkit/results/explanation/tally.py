@@ -10,7 +10,7 @@ from itertools import compress
 from labkit.ledger import Kind, Outcome, WorkerRecord
 from labkit.ledger.task_states import DONE, LOST, MAX_TIMES_DONE, WAITING
 from labkit.results.explanation import ending
-from labkit.results.facts import RunFacts
+from labkit.results.run_facts.facts import RunFacts
 
 # Places in addition to the ledger's outcomes
 REJECTED = len(Outcome)

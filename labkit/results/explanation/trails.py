@@ -16,7 +16,7 @@ from labkit.ledger.task_states import DISCONNECTS, WAITING
 from labkit.ledger.worker_record import Delivery
 from labkit.results.explanation.departures import automatic_deliveries, deliveries_of, departures_of
 from labkit.results.explanation.wording import TaskWords
-from labkit.results.facts import RunFacts
+from labkit.results.run_facts.facts import RunFacts
 
 _GONE = (Outcome.LOST, Outcome.DEAD_LETTERED, Outcome.UNKNOWN)
 _EXITS = (Kind.LOST, Kind.VANISHED, Kind.DEAD_LETTERED, Kind.NACKED)

@@ -18,7 +18,7 @@ import nbformat
 from labkit import exercises
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.lab import Lab
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.setup.course_folder import NOTEBOOKS, current_course, notebooks_in
 from labkit.teaching.site.programs import PROGRAM
 

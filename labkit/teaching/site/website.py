@@ -13,7 +13,7 @@ from sphinx.util.docutils import docutils_namespace
 
 from labkit.base.paths import ROOT
 from labkit.live.html_player import player_html, scenes_of
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.setup.course_folder import current_course
 from labkit.teaching.site.api_reference import write_reference
 from labkit.teaching.site.course_pages import collect_course, connect_fixes, course_settings

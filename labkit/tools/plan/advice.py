@@ -11,10 +11,10 @@ from labkit.compare.catalog import ReservedWorkers
 from labkit.compare.layout import Layout
 from labkit.compare.support.checking import check_model
 from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
-from labkit.results import timing_causes
-from labkit.results.focus import class_groups, key_groups
-from labkit.results.measures import LONGEST_WAIT, TOTAL_TIME, WAIT_95, Measure, task_measure
 from labkit.results.phrases import capitalized
+from labkit.results.ranking.focus import class_groups, key_groups
+from labkit.results.ranking.measures import LONGEST_WAIT, TOTAL_TIME, WAIT_95, Measure, task_measure
+from labkit.results.verdict_causes import timing_causes
 from labkit.tasks.reading.reading_error import Interface
 from labkit.tools.plan import report
 from labkit.tools.plan.findings import Findings

@@ -19,7 +19,7 @@ from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.ledger.events import Span
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
 from labkit.tools.plan.plan import Plan
 from labkit.tools.plan.strategy_check import StrategyCheck, check_strategies

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labkit.results.comparison import Comparison
-from labkit.results.simulated import SimulatedWorkload
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.simulated import SimulatedWorkload
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.tools.plan.recommendation import Choice
 from labkit.tools.plan.strategy_option import StrategyOption

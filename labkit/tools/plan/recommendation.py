@@ -7,8 +7,8 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
-from labkit.results.measures import TOTAL_TIME, WAIT_95
-from labkit.results.verdict import Verdict
+from labkit.results.ranking.measures import TOTAL_TIME, WAIT_95
+from labkit.results.ranking.verdict import Verdict
 from labkit.tools.plan.strategy_option import StrategyOption
 from labkit.tools.plan.target import Target
 

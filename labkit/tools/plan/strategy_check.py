@@ -15,10 +15,17 @@ from labkit.compare.layout import BrokerFeatures
 from labkit.compare.simulation import predicted
 from labkit.errors import UsageError
 from labkit.lab import Lab
-from labkit.results.comparison import Comparison
-from labkit.results.measures import LONGEST_WAIT, NOISE_SECONDS, TOTAL_TIME, WAIT_95, Measure, task_measure
+from labkit.results.comparisons.comparison import Comparison
 from labkit.results.phrases import factor_text, one_line, quoted
-from labkit.results.strategy_result import Result
+from labkit.results.ranking.measures import (
+    LONGEST_WAIT,
+    NOISE_SECONDS,
+    TOTAL_TIME,
+    WAIT_95,
+    Measure,
+    task_measure,
+)
+from labkit.results.ranking.strategy_result import Result
 from labkit.results.table_text import html_table, text_table
 from labkit.tasks import MAX_COST
 from labkit.tools.plan.findings import Findings

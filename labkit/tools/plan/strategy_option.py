@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from labkit.compare.layout import BrokerFeatures, Layout
 from labkit.compare.strategy import Strategy, with_settings
 from labkit.compare.timers import StrategyTimers
+from labkit.results.one_run.simulated import Replayed
 from labkit.results.phrases import quoted
-from labkit.results.simulated import Replayed
-from labkit.results.strategy_result import Result
+from labkit.results.ranking.strategy_result import Result
 from labkit.tools.plan.strategy_trials import StrategyTrial
 
 

@@ -19,9 +19,9 @@ from labkit.compare.planning import DEFAULT_WORKERS
 from labkit.compare.scenarios import FOCUSES
 from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.errors import UsageError
-from labkit.results.comparison import Comparison
+from labkit.results.comparisons.comparison import Comparison
+from labkit.results.one_run.simulated import SimulatedWorkload
 from labkit.results.phrases import SIMULATED, capitalized, one_line, quoted
-from labkit.results.simulated import SimulatedWorkload
 from labkit.tasks.reading.reading_error import Interface
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.tools.plan import advice, strategy_tables

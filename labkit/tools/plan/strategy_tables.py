@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from labkit.base.words import called, csv_text, duration
-from labkit.results.focus import class_of, key_of
 from labkit.results.phrases import one_line
+from labkit.results.ranking.focus import class_of, key_of
+from labkit.results.run_facts.task_measures import Waits
 from labkit.results.table_text import html_table, text_table
-from labkit.results.task_measures import Waits
 from labkit.tasks import Task
 from labkit.tools.plan.advice import team_text
 from labkit.tools.plan.findings import Findings

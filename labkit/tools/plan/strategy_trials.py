@@ -15,7 +15,7 @@ from labkit.compare.model.replay import replay
 from labkit.compare.strategy import Strategy
 from labkit.compare.support.checking import check_model
 from labkit.errors import UsageError
-from labkit.results.simulated import Replayed, SimulatedWorkload
+from labkit.results.one_run.simulated import Replayed, SimulatedWorkload
 from labkit.tools.plan.search import smallest
 from labkit.tools.plan.target import Target
 from labkit.tools.plan.worker_counts import up_to

@@ -15,7 +15,7 @@ from labkit.compare.planning import ComparisonPlan, plan_comparison
 from labkit.compare.strategy import Strategy
 from labkit.compare.timers import round_down
 from labkit.compare.turns import room_for_workers
-from labkit.results.simulated import Replayed, Seconds, SimulatedWorkload
+from labkit.results.one_run.simulated import Replayed, Seconds, SimulatedWorkload
 from labkit.tasks import Task, timed
 from labkit.tools.plan.findings import Findings
 from labkit.tools.plan.strategy_option import StrategyOption

@@ -11,7 +11,7 @@ import requests
 
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import Fault, RaceObserver
-from labkit.results import cost
+from labkit.results.run_facts import cost
 from support.pairs import factors
 from support.pairs.by_hand import worker_settings
 from support.pairs.objections import race_arguments

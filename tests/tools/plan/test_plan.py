@@ -16,7 +16,7 @@ from labkit import charts, tasks
 from labkit.commands import cli
 from labkit.errors import UsageError
 from labkit.plan import Target, check, plan
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.setup import bootstrap
 from labkit.tasks import schedule
 from labkit.tools.plan.worker_counts import bursts

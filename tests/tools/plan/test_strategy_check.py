@@ -10,7 +10,7 @@ from labkit import tasks
 from labkit.compare import Comparison, Result, simulate
 from labkit.compare.layout import MAX_QUEUES, BrokerFeatures
 from labkit.plan import StrategyCheck, check, plan
-from labkit.results.run import Run
+from labkit.results.one_run.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.tools.plan.stretch import MAX_WORKERS, Stretch, busiest_stretch
 

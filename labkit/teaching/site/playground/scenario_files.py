@@ -19,8 +19,8 @@ from labkit import charts, live
 from labkit.charts.drawing.colours import darkened
 from labkit.compare import Strategy
 from labkit.compare.saving import TOTALS_CHART
-from labkit.results import verdict_text
-from labkit.results.comparison_table import Row
+from labkit.results.comparisons.comparison_table import Row
+from labkit.results.verdict_wording import verdict_text
 from labkit.teaching.site.playground.markup import render
 from labkit.teaching.site.playground.recording import MAX_LANES, Recording
 

@@ -1,0 +1,1 @@
+"""Measure each strategy of a comparison, and find the winner, or the doubt that prevents one."""

@@ -1,0 +1,1 @@
+"""Compute the facts of one run from its record. Everything else only ranks, explains or formats them."""

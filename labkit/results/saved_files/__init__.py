@@ -1,0 +1,1 @@
+"""Write and read the files of saved comparisons and studies, without ever leaving half a result."""

@@ -1,0 +1,367 @@
+"""Find why a strategy was slower than another, if the record shows it.
+
+A cause counts only if it accounts for more than half of the difference. That many seconds are called ``enough``.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Sequence
+from itertools import accumulate
+from statistics import fmean, median
+
+from labkit.results.finding import Finding
+from labkit.results.ranking.focus import Group, class_of
+from labkit.results.ranking.measures import FINISH_MEAN, NOISE_SECONDS, Measure
+from labkit.results.ranking.strategy_result import Result
+from labkit.results.run_facts import worker_activity as activity
+from labkit.results.run_facts.facts import RunFacts
+from labkit.results.run_facts.task_measures import TaskTimes
+from labkit.results.run_facts.worker_activity import MAJORITY, TaskWait
+from labkit.results.verdict_causes import routing_causes, scaling_causes
+from labkit.results.verdict_causes import timing_findings as kinds
+from labkit.results.verdict_causes.cause import attributed
+
+MIN_IDLE_SHARE = 0.1  # of the total time; workers with less idle time are as good as fully used
+# The tasks that stand for an average, as shares of the time that tasks lost
+SAMPLES = (0.5, 0.3, 0.7, 0.1, 0.9)
+MIN_FETCHES = 3  # that show how long a worker usually waits for a delivery
+
+
+def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | None:
+    """Return why ``worse`` lost on this measure, or None if no single cause stands out."""
+    if not all(result.facts.waits_are_known and result.facts.attempts for result in (better, worse)):
+        return None
+    # Two programs may differ in how fast they work, rather than in which tasks they got.
+    if better.facts.conditions.command != worse.facts.conditions.command:
+        return None
+    if better.facts.scaling or worse.facts.scaling:
+        return scaling_causes.of_difference(measure, better, worse)
+    if cause := routing_causes.of_difference(measure, better, worse):
+        return cause
+    enough = MAJORITY * (measure.value(worse) - measure.value(better))
+    if measure.quantity == "total":
+        return attributed(worse.name, _longer_run(better, worse, enough))
+    return attributed(worse.name, _later_tasks(measure, better, worse, enough))
+
+
+def of_tie(results: Sequence[Result]) -> Finding | None:
+    """Return why no strategy could do better than the others, or None if the record doesn't show that."""
+    if any(result.facts.scaling for result in results):
+        return None
+    newcomers = [activity.newcomers(result.facts) for result in results]
+    if all(len(joined) == 1 for joined in newcomers):
+        finished = [joined[0].finished for joined in newcomers]
+        return kinds.NewcomerInEachRun(min(finished), max(finished))
+    if not all(result.facts.waits_are_known and result.facts.busy_shares for result in results):
+        return None
+    if all(result.facts.workload_seconds(result.longest_wait) <= NOISE_SECONDS for result in results):
+        return kinds.NoWaiting()
+    if all(activity.idle_share(result.facts, result.facts.workers) < MIN_IDLE_SHARE for result in results):
+        return kinds.NoIdleTime()
+    return None
+
+
+# --- the total time --------------------------------------------------------------------------
+
+
+def _longer_run(better: Result, worse: Result, enough: float) -> Finding | None:
+    """Return the cause of the extra time, as seen from the worker that finished last. Faults are checked first."""
+    facts = worse.facts
+    last = activity.last_attempt(facts)
+    if cause := _reconnecting(facts, enough) or _joining(better, worse, enough):
+        return cause
+    rival = activity.last_attempt(better.facts).worker
+    # Waiting just as long for each of more tasks isn't a matter of slow deliveries.
+    more_tasks = facts.deliveries_per_worker[last.worker] / better.facts.deliveries_per_worker[rival]
+    better_fetching = activity.fetching_per_slot(better.facts, rival) * max(1.0, more_tasks)
+    if activity.fetching_per_slot(facts, last.worker) - better_fetching > enough:
+        fetches = activity.fetch_times(facts, last.worker)
+        is_polling = last.worker in facts.conditions.poll_intervals
+        return kinds.SlowDeliveries((last.worker,), facts.workload_seconds(fmean(fetches)), is_polling)
+    if cause := _slow_deliveries(better, worse, enough):
+        return cause
+    # A smaller team needs no explanation.
+    if worse.slots < better.slots:
+        return None
+    # The wait for a first attempt says nothing about why a later attempt ended so late.
+    wait = activity.task_wait(facts, last.task_id) if facts.first_attempts[last.task_id] is last else None
+    in_pool_buffer = wait and facts.conditions.any_pool([last.worker]) and wait.was_prefetched
+    if (
+        wait
+        and in_pool_buffer
+        and not wait.was_paused
+        and (cause := _idle_elsewhere(facts, wait, None, enough))
+    ):
+        return cause
+    if facts.busy_per_slot[last.worker] - max(better.facts.busy_per_slot.values()) > enough:
+        return _uneven_work(better, worse, last.worker, enough)
+    return _wait(facts, wait, None, enough) if wait else None
+
+
+def _reconnecting(facts: RunFacts, enough: float) -> Finding | None:
+    """Return the cause if the worker that finished last got too much of a shared backlog when it reconnected."""
+    worker = activity.last_attempt(facts).worker
+    if worker not in facts.reconnected:
+        return None
+    queues = {tuple(subscription.queues) for subscription in facts.ledger.routing.subscriptions.values()}
+    back = facts.connections[worker].connected[-1][0]
+    if len(queues) > 1 or all(
+        attempt.worker == worker for attempt in facts.attempts if attempt.started < back
+    ):
+        return None
+    remaining = [attempt for attempt in facts.attempts if attempt.ended > back]
+    others = [attempt for attempt in remaining if attempt.worker != worker]
+    batch = [
+        attempt
+        for attempt in remaining
+        if attempt.worker == worker and attempt.delivered <= back + activity.DELIVERY_LAG
+    ]
+    if (
+        len(batch) < 2
+        or activity.excess_work(facts, worker, batch + others, activity.final_team(facts)) <= enough
+    ):
+        return None
+    return kinds.BacklogOnReconnecting(worker, len(batch), len(remaining))
+
+
+def _slow_deliveries(better: Result, worse: Result, enough: float) -> Finding | None:
+    """Return the cause if some workers of a shared queue waited for every delivery."""
+
+    def usual_fetches(facts: RunFacts) -> dict[str, list[float]]:
+        # The median leaves out a single long wait, such as that of a standby worker.
+        times = {name: activity.fetch_times(facts, name) for name in facts.workers}
+        return {name: [median(own)] * len(own) for name, own in times.items() if len(own) >= MIN_FETCHES}
+
+    facts = worse.facts
+    if len(worse.run.about.get("queue_arguments", ())) != 1 or facts.conditions.poll_intervals:
+        return None
+    fetches = usual_fetches(facts)
+    longest = max((own[0] for own in fetches.values()), default=0.0)
+    slow = {name: own for name, own in fetches.items() if own[0] > MAJORITY * longest}
+    extra = sum(map(sum, slow.values())) - sum(map(sum, usual_fetches(better.facts).values()))
+    if extra / worse.slots <= enough:
+        return None
+    average = fmean(seconds for name in slow for seconds in activity.fetch_times(facts, name))
+    return kinds.SlowDeliveries(tuple(facts.conditions.in_order(slow)), facts.workload_seconds(average))
+
+
+def _joining(better: Result, worse: Result, enough: float) -> Finding | None:
+    """Return the cause if a new worker got less to do because the backlog had already been delivered."""
+    for helpful, idle in zip(activity.newcomers(better.facts), activity.newcomers(worse.facts), strict=False):
+        work = better.facts.busy_seconds[helpful.name] - worse.facts.busy_seconds[idle.name]
+        others = [name for name in activity.final_team(worse.facts) if name != idle.name]
+        saving = work / max(1, sum(map(worse.facts.conditions.slots_of, others)))
+        if idle.finished < helpful.finished and idle.queued < helpful.queued and saving > enough:
+            return kinds.LittleLeftToJoin(
+                idle.name, idle.queued, idle.finished, better.name, helpful.finished
+            )
+    return None
+
+
+def _uneven_work(better: Result, worse: Result, busiest: str, enough: float) -> Finding | None:
+    facts = worse.facts
+    count = activity.tasks_finished_by(facts, [busiest])
+    extra_share = 1 - activity.tasks_finished_by(better.facts, [busiest]) / max(1, count)
+    if busiest in activity.slower_workers(facts) and extra_share * facts.busy_per_slot[busiest] > enough:
+        return _slow_workers(better, worse, [busiest])
+    others = [name for name in activity.undisturbed_workers(facts) if name != busiest]
+    if not others:
+        return None
+    if activity.workers_of(facts, facts.first_attempts) == [busiest]:
+        return kinds.OnlyOneWorker(busiest, tuple(others))
+    long_tasks = activity.long_tasks(facts)
+    holders = activity.workers_of(facts, long_tasks)
+    spared = [name for name in others if name not in holders]
+    long_attempts = [attempt for attempt in facts.attempts if attempt.task_id in long_tasks]
+    excess = activity.excess_work(facts, busiest, long_attempts, {busiest, *others, *holders})
+    was_dispatch = not any(attempt.redelivered for attempt in long_attempts)
+    if spared and was_dispatch and excess > enough and len(long_tasks) > len(holders):
+        return kinds.LongTasksTogether(len(long_tasks), tuple(holders), _idleness(facts, spared))
+    idlest = min(others, key=facts.busy_per_slot.__getitem__)
+    if activity.idle_share(facts, [idlest]) < MIN_IDLE_SHARE:
+        return None
+    redelivered = sum(
+        facts.working_time(attempt)
+        for attempt in facts.attempts
+        if attempt.worker == busiest and attempt.redelivered
+    )
+    if redelivered / facts.conditions.slots_of(busiest) <= enough:
+        redelivered = 0.0
+    work = facts.workload_seconds(facts.busy_seconds[busiest])
+    return kinds.UnevenWork(busiest, work, _idleness(facts, [idlest]), facts.workload_seconds(redelivered))
+
+
+def _idleness(facts: RunFacts, workers: Sequence[str]) -> kinds.Idleness:
+    return kinds.Idleness(
+        tuple(workers), activity.idle_share(facts, workers), facts.conditions.any_pool(workers)
+    )
+
+
+def _slow_workers(better: Result, worse: Result, workers: Sequence[str]) -> Finding | None:
+    count = activity.tasks_finished_by(worse.facts, workers)
+    fewer = activity.tasks_finished_by(better.facts, workers)
+    if count <= fewer:
+        return None
+    return kinds.SlowWorkers(tuple(workers), count, better.name, fewer)
+
+
+# --- the times of individual tasks -----------------------------------------------------------
+
+
+def _later_tasks(measure: Measure, better: Result, worse: Result, enough: float) -> Finding | None:
+    """Return what held up the tasks that are representative of the measure."""
+    facts = worse.facts
+    waits = [activity.task_wait(facts, task_id) for task_id in _representatives(measure, better, worse)]
+    slower = activity.slower_workers(facts)
+    is_slowness = any(
+        wait.attempt.worker in slower
+        and (wait.was_prefetched or wait.seconds <= enough)
+        and not wait.was_paused
+        for wait in waits
+    )
+    if (
+        is_slowness
+        and _saving(measure, better, worse, slower) > enough
+        and (cause := _slow_workers(better, worse, slower))
+    ):
+        return cause
+    # A smaller team needs no explanation.
+    if worse.slots < better.slots:
+        return None
+    # Most of the tasks that stand for an average must have waited for the same reason as the example.
+    causes = [
+        _wait(facts, wait, measure.group, enough)
+        for wait in waits
+        if bool(wait.idle_workers) == bool(waits[0].idle_workers) and wait.was_paused == waits[0].was_paused
+    ]
+    return causes[0] if sum(map(bool, causes)) > MAJORITY * len(waits) else None
+
+
+def _counterparts(better: Result, worse: Result) -> dict[str, str]:
+    """Return the ID that each task of the worse run has in the better one."""
+    return {task.id: other.id for task, other in zip(worse.facts.tasks, better.facts.tasks, strict=False)}
+
+
+def _saving(measure: Measure, better: Result, worse: Result, workers: Sequence[str]) -> float:
+    """Return how much the measure would improve if these workers' tasks had been as quick as in the better run."""
+    times = worse.facts.times
+    started = dict(times.started)
+    finished = dict(times.finished)
+    for task_id, other_id in _counterparts(better, worse).items():
+        if worse.facts.first_attempts[task_id].worker in workers:
+            started[task_id] = times.ready[task_id] + better.facts.times.waited[other_id]
+            finished[task_id] = times.ready[task_id] + better.facts.times.took[other_id]
+    improved = TaskTimes(times.ready, started, finished, times.total, times.burst_tasks)
+    return measure.value(worse) - measure.of_times(worse, improved)
+
+
+def _representatives(measure: Measure, better: Result, worse: Result) -> list[str]:
+    """Return the IDs of the tasks that stand for a measure: one for a percentile, and several for an average."""
+    if measure.heading != FINISH_MEAN.heading:
+        return [_task_at(measure, worse)]
+    lost = {
+        task_id: max(0.0, worse.facts.times.took[task_id] - better.facts.times.took[other_id])
+        for task_id, other_id in _counterparts(better, worse).items()
+    }
+    task_ids = sorted(lost, key=lost.__getitem__)
+    totals = list(accumulate(map(lost.__getitem__, task_ids)))
+    return [task_ids[bisect_left(totals, share * totals[-1])] for share in SAMPLES]
+
+
+def _task_at(measure: Measure, result: Result) -> str:
+    """Return the ID of the first task whose time is at least the measure's value."""
+    times = result.facts.times
+    if measure.quantity == "burst":
+        bursts = zip(times.bursts, times.burst_tasks, strict=True)
+        _, task_ids = min(burst for burst in bursts if burst[0] >= measure.value(result))
+        return max(task_ids, key=times.finished.__getitem__)
+    seconds = times.waited if measure.quantity == "wait" else times.took
+    candidates = [
+        task_id for task_id in seconds if not measure.group or task_id in measure.group.task_ids(result)
+    ]
+    limit = measure.value(result)
+    return min((task_id for task_id in candidates if seconds[task_id] >= limit), key=seconds.__getitem__)
+
+
+def _wait(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> Finding | None:
+    """Return why one task waited."""
+    worker = wait.attempt.worker
+    if wait.was_paused:
+        if wait.paused_seconds <= enough:
+            return None
+        return kinds.PausedWorker(
+            _summary(facts, wait, group), worker, facts.workload_seconds(wait.paused_seconds)
+        )
+    if worker in wait.idle_workers:
+        return _late_delivery(facts, wait, group, enough)
+    if wait.idle_workers:
+        return _idle_elsewhere(facts, wait, group, enough)
+    return _other_tasks(facts, wait, group, enough)
+
+
+def _summary(facts: RunFacts, wait: TaskWait, group: Group | None) -> kinds.Wait:
+    task = next(task for task in facts.tasks if task.id == wait.attempt.task_id)
+    seconds = facts.workload_seconds(wait.seconds)
+    if group is None:
+        return kinds.Wait(task.label, seconds)
+    if group.label_of is class_of:
+        return kinds.Wait(task.label, seconds, task_class=task.task_class)
+    return kinds.Wait(task.label, seconds, customer=group.label_of(task))
+
+
+def _idle_elsewhere(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> Finding | None:
+    """Return the cause if a worker other than the task's own had room for over ``enough`` seconds of its wait."""
+    worker = wait.attempt.worker
+    others = [name for name, seconds in wait.idle_seconds.items() if name != worker and seconds > enough]
+    if not others:
+        return None
+    idlest = max(others, key=wait.idle_seconds.__getitem__)
+    return kinds.IdleElsewhere(
+        wait=_summary(facts, wait, group),
+        worker=worker,
+        was_prefetched=wait.was_prefetched,
+        idle_worker=idlest,
+        idle_seconds=facts.workload_seconds(wait.idle_seconds[idlest]),
+        has_pool=facts.conditions.any_pool([idlest]),
+    )
+
+
+def _late_delivery(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> Finding | None:
+    """Return why a task waited although its own worker had room for most of that time."""
+    worker = wait.attempt.worker
+    if wait.idle_seconds[worker] <= enough:
+        return None
+    interval = facts.conditions.poll_intervals.get(worker, 0.0)
+    if interval > enough:
+        return kinds.LateDelivery(_summary(facts, wait, group), worker, facts.workload_seconds(interval))
+    slots = facts.conditions.slots_of(worker)
+    used = activity.slots_used(facts, worker)
+    if used < slots and wait.work:
+        return kinds.UnusedSlots(worker, used, slots)
+    # At worst, this task and each one that the worker started before it needed a round trip.
+    round_trips = 1 + sum(facts.first_attempts[task_id].worker == worker for task_id in wait.started_first)
+    if round_trips * 2 * facts.conditions.latency > enough:
+        return kinds.LateDelivery(_summary(facts, wait, group), worker)
+    return None
+
+
+def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> Finding | None:
+    """Return which tasks kept the workers busy while this one waited."""
+    slots = max(1, sum(map(facts.conditions.slots_of, wait.busy_workers)))
+    if group is not None:
+        outsiders = [
+            task for task in facts.tasks if task.id in wait.work and group.label_of(task) not in group.labels
+        ]
+        if sum(wait.work[task.id] for task in outsiders) / slots > max(enough, MAJORITY * wait.seconds):
+            labels = tuple(dict.fromkeys(map(group.label_of, outsiders)))
+            are_classes = group.label_of is class_of
+            return kinds.BehindOtherGroups(_summary(facts, wait, group), len(outsiders), labels, are_classes)
+    positions = {task.id: position for position, task in enumerate(facts.tasks)}
+    later = [
+        task_id for task_id in wait.started_first if positions[task_id] > positions[wait.attempt.task_id]
+    ]
+    if sum(wait.work.get(task_id, 0.0) for task_id in later) / slots <= enough:
+        return None
+    holder = wait.attempt.worker if wait.was_prefetched else ""
+    return kinds.BehindLaterTasks(_summary(facts, wait, group), len(later), holder)
