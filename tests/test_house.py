@@ -36,7 +36,10 @@ ANYTHING = (
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
     *("compare/saving.py", "compare/studies/study.py", "tools/diagnosis/report_files.py"),  # charts
-    *("compare/planning.py", "compare/simulation.py"),  # NumPy, which the judge must start without
+    *(
+        "compare/preparation/planning.py",
+        "compare/simulation.py",
+    ),  # NumPy, which the judge must start without
     *("tasks/__init__.py", "compare/compare.py", "exercises/shared/recorded_runs.py"),  # pandas and charts
 )
 

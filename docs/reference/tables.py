@@ -14,8 +14,8 @@ from labkit import Strategy
 from labkit.alerts import RULES
 from labkit.clients.connection_classes import _REPLACEMENTS
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare import support_table
-from labkit.compare.strategy import named_strategies
+from labkit.compare.strategies import support_table
+from labkit.compare.strategies.strategy import named_strategies
 from labkit.compare.support import combinations
 from labkit.ledger.events import Counts
 from labkit.results.ranking.strategy_result import Result

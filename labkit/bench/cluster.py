@@ -7,7 +7,7 @@ from statistics import median
 from labkit import tasks
 from labkit.base.words import plural
 from labkit.bench.results import Measure, Section
-from labkit.compare.strategy import QueueType
+from labkit.compare.strategies.strategy import QueueType
 from labkit.errors import NotOurBrokerError
 from labkit.exercises.lesson_09 import rate
 from labkit.lab import Lab

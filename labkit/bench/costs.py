@@ -14,7 +14,7 @@ from typing import TypeVar
 
 from labkit import tasks
 from labkit.clients.worker_settings import Ack
-from labkit.compare.strategy import QueueType
+from labkit.compare.strategies.strategy import QueueType
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger

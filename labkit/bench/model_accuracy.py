@@ -9,7 +9,7 @@ from random import Random
 from labkit import tasks
 from labkit.bench.results import Measure, Section
 from labkit.compare import SCENARIOS, STRATEGIES, Result, Scenario, Strategy, simulate
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.lab import Lab
 from labkit.results.ranking.measures import TOTAL_TIME, WAIT_95, task_measure
 

@@ -40,7 +40,7 @@ from labkit.setup import bootstrap
 
 if TYPE_CHECKING:
     from labkit.compare import Comparison, ComparisonPlan
-    from labkit.compare.rough_plan import RoughPlan
+    from labkit.compare.preparation.rough_plan import RoughPlan
 
 MAX_REPLAYED_TASKS = 50_000  # for the estimate; a larger file is first judged by a sample
 
@@ -154,8 +154,8 @@ def run(args: argparse.Namespace) -> int:
 
 def _refuse_options_for_scaling(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     """Raise UsageError if a strategy uses autoscaling, and options for the model or for curves are given."""
-    from labkit.compare.planning import defaults_of
-    from labkit.compare.scaling.strategy import Autoscale
+    from labkit.compare.preparation.planning import defaults_of
+    from labkit.compare.strategies.scaling.strategy import Autoscale
 
     names = ("simulate", "overhead", "vary", "seeds", "measure")
     options = [f"--{name}" for name in names if getattr(args, name)]
@@ -182,8 +182,8 @@ def _refuse_unused_options(args: argparse.Namespace) -> None:
 def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     """Check, describe and run the race, unless it is so long that the user would rather simulate it."""
     from labkit.compare import ComparisonPlan, file_names
-    from labkit.compare.planning import ANNOUNCED_FROM
-    from labkit.compare.worker_pool import ONLY_THREADS_RACE
+    from labkit.compare.preparation.planning import ANNOUNCED_FROM
+    from labkit.compare.racing.worker_pool import ONLY_THREADS_RACE
 
     with blaming_arguments():
         has_command = any(compare_own_worker.commands_of(args, settings))
@@ -212,7 +212,7 @@ def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> 
 def _plan(settings: Mapping[str, Any]) -> ComparisonPlan | RoughPlan:
     """Return the plan for the race; only a rough one if that is enough to rule out a large file."""
     from labkit.compare import plan_comparison
-    from labkit.compare.rough_plan import rough_plan
+    from labkit.compare.preparation.rough_plan import rough_plan
     from labkit.tasks.reading.recorded import RecordedWorkload
 
     workload = settings.get("workload")

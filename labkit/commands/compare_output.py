@@ -61,7 +61,7 @@ def print_saved(paths: Sequence[Path], *, details: bool = False, say: Callable[[
 def print_catalog() -> None:
     """Print the strategies and scenarios, including those of the course."""
     from labkit.compare import SCENARIOS
-    from labkit.compare.strategy import named_strategies
+    from labkit.compare.strategies.strategy import named_strategies
 
     say("Strategies (--strategy NAME):")
     _print_entries({name: strategy.summary for name, strategy in named_strategies().items()})
@@ -81,7 +81,7 @@ def print_code(args: argparse.Namespace) -> None:
     """Print the pika code of the strategies, with everything else as comments, so that the output is valid Python."""
     from labkit.commands.strategy_option import parse_strategies
     from labkit.compare.scenarios import scenario_of
-    from labkit.compare.strategy import named_strategies
+    from labkit.compare.strategies.strategy import named_strategies
 
     strategies = parse_strategies(filter(None, [args.code, *(args.strategy or ())]))
     if not strategies:

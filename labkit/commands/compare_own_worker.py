@@ -35,7 +35,7 @@ def refuse_options(args: argparse.Namespace) -> None:
 
 def commands_of(args: argparse.Namespace, settings: Mapping[str, Any]) -> list[str]:
     """Return the command that each strategy runs, or "" for a strategy that uses the lab's workers."""
-    from labkit.compare.planning import defaults_of
+    from labkit.compare.preparation.planning import defaults_of
 
     strategies = settings.get("strategies") or defaults_of(args.scenario).strategies
     return [strategy.command or args.worker_command or "" for strategy in strategies]
@@ -43,7 +43,7 @@ def commands_of(args: argparse.Namespace, settings: Mapping[str, Any]) -> list[s
 
 def warnings(args: argparse.Namespace, plan: ComparisonPlan) -> list[str]:
     """Return a sentence about each setting that won't take effect. Raise UsageError if the plan can't run."""
-    from labkit.compare.worker_pool import check_kind, check_plan
+    from labkit.compare.racing.worker_pool import check_kind, check_plan
 
     kind = "threads" if args.worker_command is None else "command"
     command = args.worker_command or ""
@@ -67,7 +67,7 @@ def pace_notice(plan: ComparisonPlan) -> str:
 
 def race_settings(args: argparse.Namespace, settings: Mapping[str, Any], estimate: float) -> dict[str, Any]:
     """Return the arguments of ``compare`` for a race that is expected to take ``estimate`` seconds."""
-    from labkit.compare.planning import defaults_of
+    from labkit.compare.preparation.planning import defaults_of
     from labkit.tasks.patterns import pattern_of
     from labkit.tasks.poisson_arrivals import POISSON
     from labkit.tasks.reading.recorded import RecordedWorkload

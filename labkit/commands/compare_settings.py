@@ -49,7 +49,7 @@ def settings_of(args: argparse.Namespace) -> dict[str, Any]:
 
 def _baseline(args: argparse.Namespace, strategies: Sequence[Strategy] | None) -> int | str:
     """Return ``--baseline`` as an argument of ``compare``, which counts from 0 and doesn't read strategy files."""
-    from labkit.compare.planning import DEFAULT_STRATEGIES
+    from labkit.compare.preparation.planning import DEFAULT_STRATEGIES
     from labkit.compare.scenarios import scenario_of
 
     text: str = args.baseline

@@ -75,7 +75,7 @@ def _design(args: argparse.Namespace, settings: Mapping[str, Any]) -> Design:
 
 def _confirm_racing(args: argparse.Namespace, design: Design, options: Mapping[str, Any]) -> None:
     """Say how long it takes if every point has to be raced. Raise UsageError if the user doesn't want that."""
-    from labkit.compare.planning import TOO_LONG_FROM
+    from labkit.compare.preparation.planning import TOO_LONG_FROM
     from labkit.compare.studies.running import racing_seconds
     from labkit.compare.studies.study import racing_notice
 

@@ -17,7 +17,7 @@ from labkit.errors import UsageError
 
 if TYPE_CHECKING:
     from labkit.compare import ComparisonPlan
-    from labkit.compare.rough_plan import RoughPlan
+    from labkit.compare.preparation.rough_plan import RoughPlan
 
 # The options that a simulation has in common with a race, by their names in the parsed arguments
 SHARED_OPTIONS = (

@@ -11,7 +11,7 @@ from labkit.base.log import ignoring
 from labkit.base.words import some
 from labkit.compare import Strategy
 from labkit.compare.course_file import file_error, is_strategy_class, run_file, strategies_in
-from labkit.compare.strategy import with_typed_settings
+from labkit.compare.strategies.strategy import with_typed_settings
 from labkit.errors import UsageError
 
 FROM_FILE = re.compile(r"(?P<path>.+?\.py)(?::(?P<name>[^,]*))?(?:,(?P<settings>.*))?", re.DOTALL)

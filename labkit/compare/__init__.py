@@ -14,18 +14,18 @@ across seeds and across the values of one setting.
 
 from typing import TYPE_CHECKING
 
-import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
+import labkit.compare.strategies.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
 from labkit.base.lazy import lazy_attributes
 from labkit.compare.compare import compare
 from labkit.compare.course_file import load_course
-from labkit.compare.lane import Lane
-from labkit.compare.measurement import measure
-from labkit.compare.planning import ComparisonPlan, plan_comparison
-from labkit.compare.race import Race, RaceObserver
+from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
+from labkit.compare.racing.lane import Lane
+from labkit.compare.racing.measurement import measure
+from labkit.compare.racing.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import SCENARIOS, Scenario
 from labkit.compare.simulation import simulate
-from labkit.compare.strategy import STRATEGIES, TYPES, Strategy
+from labkit.compare.strategies.strategy import STRATEGIES, TYPES, Strategy
 from labkit.lab.fault_schedule import Fault
 from labkit.results.comparisons.comparison import Comparison, Result
 

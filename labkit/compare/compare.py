@@ -7,16 +7,16 @@ from dataclasses import replace
 
 from labkit.base import checks
 from labkit.base.words import split_words
-from labkit.compare.fault_clock import check_broker_fault
-from labkit.compare.layout import BrokerFeatures
-from labkit.compare.measurement import measure
-from labkit.compare.planning import ANNOUNCED_FROM, ComparisonPlan, defaults_of, plan_comparison
-from labkit.compare.race import Race, RaceObserver
+from labkit.compare.fault_injection.fault_clock import check_broker_fault
+from labkit.compare.preparation.planning import ANNOUNCED_FROM, ComparisonPlan, defaults_of, plan_comparison
+from labkit.compare.racing.measurement import measure
+from labkit.compare.racing.race import Race, RaceObserver
+from labkit.compare.racing.worker_pool import WorkerKind, WorkerPool, check_kind, check_plan
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Focus, Scenario
-from labkit.compare.strategy import Strategy, checked_strategies
+from labkit.compare.strategies.layout import BrokerFeatures
+from labkit.compare.strategies.strategy import Strategy, checked_strategies
 from labkit.compare.turns import ONLY_THREADS_RACE, check_room, connection_obstacle
-from labkit.compare.worker_pool import WorkerKind, WorkerPool, check_kind, check_plan
 from labkit.errors import UsageError
 from labkit.faults import JOIN
 from labkit.lab import Lab

@@ -12,9 +12,9 @@ from types import ModuleType
 from typing import Any
 
 from labkit.base import checks
-from labkit.compare.planning import plan_comparison
+from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.scenarios import BUILT_IN_SCENARIOS, SCENARIOS, Scenario
-from labkit.compare.strategy import STRATEGIES, Strategy, with_settings
+from labkit.compare.strategies.strategy import STRATEGIES, Strategy, with_settings
 from labkit.errors import UsageError
 from labkit.setup.course_folder import current_course
 

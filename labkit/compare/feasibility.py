@@ -15,7 +15,7 @@ from labkit.base import checks
 from labkit.base.words import brief, some
 from labkit.clients.retries import check_retries
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare.layout import (
+from labkit.compare.strategies.layout import (
     MAX_QUEUE_NAME,
     MAX_QUEUES,
     MAX_SIMULATED_QUEUES,
@@ -23,9 +23,9 @@ from labkit.compare.layout import (
     Layout,
     Role,
 )
-from labkit.compare.parameters import LIMITS_PREFETCH
-from labkit.compare.priorities import priority_notes
-from labkit.compare.strategy import Strategy, built_in_class
+from labkit.compare.strategies.parameters import LIMITS_PREFETCH
+from labkit.compare.strategies.priorities import priority_notes
+from labkit.compare.strategies.strategy import Strategy, built_in_class
 from labkit.compare.support.checking import check_combinations
 from labkit.compare.support.overrides import lost_settings
 from labkit.errors import LabError, UsageError

@@ -16,8 +16,8 @@ from typing import Literal, get_args
 
 from labkit import tasks
 from labkit.base import checks
-from labkit.compare.strategy import Strategy, checked_strategies
-from labkit.compare.task_attributes import LONG, SHORT, URGENT
+from labkit.compare.strategies.strategy import Strategy, checked_strategies
+from labkit.compare.strategies.task_attributes import LONG, SHORT, URGENT
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import JOIN, Fault
 from labkit.tasks import WORKLOADS, Task

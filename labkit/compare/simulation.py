@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from labkit.base import checks
-from labkit.compare.planning import ComparisonPlan, plan_comparison
+from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
 from labkit.compare.scenarios import Focus, Scenario
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.strategy import Strategy
 from labkit.lab.fault_schedule import Fault
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.run_facts.notes import OVERHEAD_NOTE

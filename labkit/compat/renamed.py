@@ -82,7 +82,7 @@ MODULES = {
     "labkit.machine_load": "labkit.base.machine_load",
     "labkit.management.queue_reader": "labkit.tools.diagnosis.queue_reader",
     "labkit.notebook": "labkit.base.notebook",
-    "labkit.playground.worker_pool": "labkit.compare.worker_pool",
+    "labkit.playground.worker_pool": "labkit.compare.racing.worker_pool",
     "labkit.results.intervention_text": "labkit.results.explanation.intervention_text",
     "labkit.results.tally": "labkit.results.explanation.tally",
     "labkit.schedule": "labkit.compat.schedule",
@@ -100,7 +100,7 @@ MODULES = {
     "labkit.setup.streams": "labkit.base.streams",
     "labkit.site": "labkit.teaching.site",
     "labkit.site.openings": "labkit.teaching.site.opening_recorder",
-    "labkit.strategy": "labkit.compare.strategy",
+    "labkit.strategy": "labkit.compare.strategies.strategy",
     "labkit.symbols": "labkit.base.symbols",
     "labkit.trial": "labkit.tap.trial",
     "labkit.typed_commands": "labkit.base.typed_commands",
@@ -151,6 +151,13 @@ SUBFOLDERS = {
         " scaling_shortage timing_causes timing_findings"
     ),
     "labkit.results.verdict_wording": "answer chance circumstances ranking_text verdict_text word_budget",
+    "labkit.compare.fault_injection": "fault_clock fault_targets lane_faults",
+    "labkit.compare.preparation": "description planning rough_plan shortage timers utilization",
+    "labkit.compare.racing": "lane lane_queues load_routing measurement own_command race worker_pool",
+    "labkit.compare.strategies": (
+        "catalog layout parameters pika_lines priorities scaling strategy support_table task_attributes"
+        " typed_settings"
+    ),
 }
 
 # Names in a module. The target is another name in that module, "module:name", or "module:" for a whole module.
@@ -438,7 +445,7 @@ ARGUMENTS = {
     "labkit.programs.program:Program.close": {"grace": "timeout"},
     "labkit.programs.program:Program.last_lines": {"most": "count"},
     "labkit.compare.compare:compare": {"say": "on_progress"},
-    "labkit.compare.worker_pool:WorkerPool.__init__": {"ready": "on_ready"},
+    "labkit.compare.racing.worker_pool:WorkerPool.__init__": {"ready": "on_ready"},
     "labkit.compat.program_versions:lesson_version": {"program": "command"},
     "labkit.exercises.lesson_13:orders": {"lasts": "duration"},
     "labkit.exercises.on_call:OnCallIncident.logs": {"most": "lines"},

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from labkit.base.log import ignoring
-from labkit.compare.lane import Lane
-from labkit.compare.layout import DEFAULT_QUEUE
-from labkit.compare.worker_pool import WorkerPool
+from labkit.compare.racing.lane import Lane
+from labkit.compare.racing.worker_pool import WorkerPool
+from labkit.compare.strategies.layout import DEFAULT_QUEUE
 from labkit.compat.aliases import adds_to, replaces
 from labkit.compat.lab import with_distance
 from labkit.errors import UsageError

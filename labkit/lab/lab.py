@@ -60,8 +60,8 @@ from labkit.tasks.handlers import HANDLERS, Handler
 
 if TYPE_CHECKING:
     from labkit.compare import Comparison, Race, RaceObserver, Scenario, Strategy
+    from labkit.compare.racing.worker_pool import WorkerKind
     from labkit.compare.scenarios import Focus
-    from labkit.compare.worker_pool import WorkerKind
     from labkit.lab.lab_tap import LabTap
 
 WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers

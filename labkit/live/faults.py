@@ -10,8 +10,8 @@ from labkit.base import checks
 from labkit.base.notebook import note_intervention
 from labkit.base.words import natural
 from labkit.compare import Race
-from labkit.compare.fault_clock import FaultClock, nothing_running
-from labkit.compare.fault_targets import THREAD_ACTIONS, FaultInjector, FaultTarget
+from labkit.compare.fault_injection.fault_clock import FaultClock, nothing_running
+from labkit.compare.fault_injection.fault_targets import THREAD_ACTIONS, FaultInjector, FaultTarget
 from labkit.errors import LabError
 from labkit.faults import FAULTS, JOIN, FaultKind, fault_named
 from labkit.lab import Lab

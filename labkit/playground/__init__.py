@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from labkit.compare import Scenario, Strategy, load_course
-from labkit.compare.worker_pool import WorkerPool
+from labkit.compare.racing.worker_pool import WorkerPool
 from labkit.errors import UsageError
 from labkit.playground.playground import Playground
 from labkit.playground.scheduled_fault import ScheduledFault, happen

@@ -12,12 +12,12 @@ from labkit.base.log import ignoring, logger
 from labkit.base.words import duration
 from labkit.brokers import Broker
 from labkit.compare import Study
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.strategies.scaling.strategy import Autoscale
+from labkit.compare.strategies.task_attributes import LONG, SHORT
 from labkit.compare.studies import running, study
 from labkit.compare.studies.design import Design, design_study
 from labkit.compare.studies.quantities import MEASURES, measured_classes
 from labkit.compare.studies.varied import GENERAL, variable_settings
-from labkit.compare.task_attributes import LONG, SHORT
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab
 from labkit.playground.banner import Banner

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from labkit.compare.fault_targets import THREAD_ACTIONS
-from labkit.compare.worker_pool import fault_refusal
+from labkit.compare.fault_injection.fault_targets import THREAD_ACTIONS
+from labkit.compare.racing.worker_pool import fault_refusal
 from labkit.faults import FAULTS, JOIN, find_fault
 
 PROMINENT = ("crash", "pause", "slow down", JOIN, "cut")  # these get a button of their own during a run

@@ -10,8 +10,8 @@ from typing import Any
 from labkit.base.log import ignoring, logger
 from labkit.base.words import listed
 from labkit.compare import SCENARIOS, ComparisonPlan, Strategy
-from labkit.compare.layout import BrokerFeatures
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.strategies.layout import BrokerFeatures
+from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import UsageError
 from labkit.faults import JOIN, WORKER_FAULTS
 from labkit.playground.limits import MAX_WORKERS

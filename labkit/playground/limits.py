@@ -8,9 +8,9 @@ import numpy as np
 
 from labkit.base.words import duration, listed
 from labkit.compare import ComparisonPlan
-from labkit.compare.planning import MIN_SPED_UP
-from labkit.compare.rough_plan import RoughPlan
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.preparation.planning import MIN_SPED_UP
+from labkit.compare.preparation.rough_plan import RoughPlan
+from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import UsageError
 from labkit.playground.workload import COSTS, FILE, SPEED_UP, Workload
 from labkit.tasks import WORKLOADS

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 
 from labkit.base.words import plural
 from labkit.compare import ComparisonPlan
-from labkit.compare.layout import MAX_QUEUES
-from labkit.compare.rough_plan import RoughPlan
+from labkit.compare.preparation.rough_plan import RoughPlan
+from labkit.compare.strategies.layout import MAX_QUEUES
 from labkit.errors import UsageError
 from labkit.playground.limits import TooLargeError
 from labkit.playground.settings import Settings

@@ -10,8 +10,8 @@ from labkit.base import checks
 from labkit.clients.worker_settings import yes_or_no
 from labkit.compare import STRATEGIES, Strategy
 from labkit.compare.course_file import BUILT_IN_STRATEGIES
-from labkit.compare.scaling.strategy import Autoscale
-from labkit.compare.strategy import named_strategies, with_settings
+from labkit.compare.strategies.scaling.strategy import Autoscale
+from labkit.compare.strategies.strategy import named_strategies, with_settings
 from labkit.errors import UsageError
 from labkit.playground.settings import MAX_STRATEGIES, without_scenario_name
 

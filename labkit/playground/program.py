@@ -7,8 +7,8 @@ from typing import Any
 
 from labkit.compare import Strategy
 from labkit.compare.course_file import course_behind
-from labkit.compare.pika_lines import literal
 from labkit.compare.scenarios import is_built_in
+from labkit.compare.strategies.pika_lines import literal
 from labkit.playground.scheduled_fault import ScheduledFault
 
 INDENT = "    "

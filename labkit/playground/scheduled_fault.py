@@ -7,9 +7,9 @@ import threading
 from dataclasses import dataclass, replace
 
 from labkit.compare import Fault, Lane, Race, RaceObserver
-from labkit.compare.fault_clock import FaultClock, check_broker_fault
-from labkit.compare.fault_targets import FaultInjector, Outcome
-from labkit.compare.pika_lines import literal
+from labkit.compare.fault_injection.fault_clock import FaultClock, check_broker_fault
+from labkit.compare.fault_injection.fault_targets import FaultInjector, Outcome
+from labkit.compare.strategies.pika_lines import literal
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.ledger import Ledger

@@ -10,13 +10,19 @@ from typing import Any
 from labkit.base import checks
 from labkit.base.words import without_logins
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
-from labkit.compare.layout import BrokerFeatures
-from labkit.compare.planning import MAX_LATENCY, checked_focus
-from labkit.compare.rough_plan import RoughPlan, rough_plan
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.preparation.planning import MAX_LATENCY, checked_focus
+from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
+from labkit.compare.racing.worker_pool import (
+    ONLY_THREADS_RACE,
+    USE_THREADS,
+    check_kind,
+    check_plan,
+    fault_refusal,
+)
 from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
-from labkit.compare.strategy import with_settings
-from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
+from labkit.compare.strategies.layout import BrokerFeatures
+from labkit.compare.strategies.scaling.strategy import Autoscale
+from labkit.compare.strategies.strategy import with_settings
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
 from labkit.lab.fault_schedule import never_ends

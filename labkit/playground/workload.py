@@ -13,7 +13,7 @@ from labkit import tasks
 from labkit.base import checks
 from labkit.base.paths import state_directory
 from labkit.compare import SCENARIOS, Scenario
-from labkit.compare.pika_lines import literal
+from labkit.compare.strategies.pika_lines import literal
 from labkit.errors import UsageError
 from labkit.tasks import WORKLOADS, Task
 from labkit.tasks.typed_costs import SECONDS_PER_DOT

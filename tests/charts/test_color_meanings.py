@@ -15,8 +15,9 @@ from labkit.charts.drawing.strategy_lines import USUAL_COLORS, line_styles, run_
 from labkit.charts.single_lessons import effects_chart, survival_chart
 from labkit.charts.timelines import comparison_timeline
 from labkit.charts.timelines.timeline_styles import STYLES
-from labkit.compare import catalog, simulate, study
-from labkit.compare.strategy import STRATEGIES
+from labkit.compare import simulate, study
+from labkit.compare.strategies import catalog
+from labkit.compare.strategies.strategy import STRATEGIES
 from labkit.compare.studies.design import MAX_STRATEGIES
 from labkit.live import front_end
 from labkit.plan import plan

@@ -9,7 +9,7 @@ import pytest
 from support.command_line import labkit_here
 
 from labkit.commands import arguments, compare_command
-from labkit.compare import rough_plan
+from labkit.compare.preparation import rough_plan
 from labkit.errors import UsageError
 from labkit.results.one_run.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload

@@ -18,10 +18,10 @@ from support.waiting import FOREVER, until
 
 from labkit import Strategy, tasks
 from labkit.compare import STRATEGIES, Fault, plan_comparison, simulate
-from labkit.compare.scaling import scaler
-from labkit.compare.scaling.rule import ScalingRule
-from labkit.compare.scaling.strategy import Autoscale
-from labkit.compare.worker_pool import check_plan
+from labkit.compare.racing.worker_pool import check_plan
+from labkit.compare.strategies.scaling import scaler
+from labkit.compare.strategies.scaling.rule import ScalingRule
+from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import CancelledError, ManagementError, ProgramError, UsageError
 from labkit.management import Management
 from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS

@@ -9,8 +9,9 @@ from support.releases import ROOT
 from support.simulated_runs import fault, scripted, workload
 
 from labkit.commands.fault_option import parse_faults
-from labkit.compare import Fault, fault_targets
-from labkit.compare.worker_pool import fault_refusal
+from labkit.compare import Fault
+from labkit.compare.fault_injection import fault_targets
+from labkit.compare.racing.worker_pool import fault_refusal
 from labkit.faults import FAULTS, find_fault
 from labkit.live.dispatch import Dispatch
 from labkit.live.faults import chosen_faults

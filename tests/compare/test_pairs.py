@@ -19,8 +19,8 @@ from support.pairs.recipe import flaky
 from support.pairs.strategies import BASES
 
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare import catalog
-from labkit.compare.support_table import QUEUE_ARGUMENTS, SETTINGS
+from labkit.compare.strategies import catalog
+from labkit.compare.strategies.support_table import QUEUE_ARGUMENTS, SETTINGS
 from labkit.tasks.handlers import HANDLERS
 
 USUAL_CASES = 6

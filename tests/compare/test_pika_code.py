@@ -16,7 +16,7 @@ import pytest
 from support.waiting import PATIENCE, until
 
 from labkit.compare import STRATEGIES, Strategy
-from labkit.compare.catalog import Polling
+from labkit.compare.strategies.catalog import Polling
 
 VARIANTS = [
     *STRATEGIES,

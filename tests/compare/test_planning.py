@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from labkit import tasks
 from labkit.compare import SCENARIOS, STRATEGIES, Fault, Strategy, plan_comparison
-from labkit.compare.layout import BrokerFeatures
+from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
 
 pytestmark = pytest.mark.quick

@@ -6,8 +6,8 @@ import pytest
 
 from labkit import tasks
 from labkit.compare import Strategy, plan_comparison
-from labkit.compare.catalog import PriorityQueue
-from labkit.compare.layout import BrokerFeatures
+from labkit.compare.strategies.catalog import PriorityQueue
+from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
 
 pytestmark = pytest.mark.quick

@@ -10,9 +10,9 @@ import pytest
 from labkit import Strategy, tasks
 from labkit.compare import simulate
 from labkit.compare.feasibility import checked_layout
-from labkit.compare.layout import BrokerFeatures
 from labkit.compare.model import dispatch
 from labkit.compare.model.replay import replay
+from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.results.one_run.simulated import SimulatedWorkload
 

@@ -7,7 +7,7 @@ import pytest
 from labkit import tasks
 from labkit.clients import Retries
 from labkit.compare import Fault, Strategy, plan_comparison
-from labkit.compare.layout import BrokerFeatures
+from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
 
 pytestmark = pytest.mark.quick

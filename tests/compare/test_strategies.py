@@ -6,7 +6,7 @@ import pytest
 
 from labkit import tasks
 from labkit.compare import STRATEGIES, RaceObserver, Strategy
-from labkit.compare.layout import BrokerFeatures
+from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.ledger import Kind
 

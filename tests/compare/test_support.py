@@ -14,16 +14,16 @@ from labkit import Strategy, tasks
 from labkit.clients import Retries
 from labkit.clients.worker_settings import WorkerSettings, options
 from labkit.compare import Fault, plan_comparison, simulate, study
-from labkit.compare import support_table as table
-from labkit.compare.own_command import UNSEEN_STARTS, command_words, early_acks, mismatches
-from labkit.compare.strategy import (
+from labkit.compare.racing.own_command import UNSEEN_STARTS, command_words, early_acks, mismatches
+from labkit.compare.racing.worker_pool import check_plan
+from labkit.compare.strategies import support_table as table
+from labkit.compare.strategies.strategy import (
     UndefinedStrategy,
     _label_part,
     built_in_class,
     named_strategies,
     with_settings,
 )
-from labkit.compare.worker_pool import check_plan
 from labkit.errors import UsageError
 from labkit.ledger import Span
 from labkit.ledger.worker_setup import Subscription, WorkerSetup

@@ -13,7 +13,7 @@ from support.waiting import until
 
 from labkit import tasks
 from labkit.compare import SCENARIOS
-from labkit.compare.strategy import named_strategies
+from labkit.compare.strategies.strategy import named_strategies
 from labkit.exercises import lesson_05b
 from labkit.exercises.shared import recorded_runs
 

@@ -23,7 +23,7 @@ from labkit.bench import hands_on
 from labkit.commands import jupyter_servers
 from labkit.commands import playground_command as command
 from labkit.compare import SCENARIOS, Strategy
-from labkit.compare.lane_faults import LaneInjector
+from labkit.compare.fault_injection.lane_faults import LaneInjector
 from labkit.errors import SavedRunError, UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from labkit.compare import SCENARIOS, STRATEGIES, Fault, Strategy
-from labkit.compare.layout import BrokerFeatures
+from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.playground import Playground, ScheduledFault, Settings
 from labkit.tasks import WORKLOADS

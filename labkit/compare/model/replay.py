@@ -8,11 +8,11 @@ from typing import Any
 import numpy as np
 
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare.layout import ROUTING_SEED, Layout
 from labkit.compare.model.dispatch import BROKER_DELAY, dispatch
 from labkit.compare.model.routing import Router
 from labkit.compare.model.topology import ModelTopology
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.layout import ROUTING_SEED, Layout
+from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.support.checking import check_model
 from labkit.ledger.roster import Roster
 from labkit.ledger.worker_setup import setup_of

@@ -9,7 +9,7 @@ from heapq import heappop
 import numpy as np
 
 from labkit.compare.feasibility import checked_chooser
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.strategy import Strategy
 from labkit.results.one_run.simulated import Seconds
 from labkit.tasks import Task
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from labkit.base import checks
-from labkit.compare.layout import Layout, queue_type_of, true_speed
+from labkit.compare.strategies.layout import Layout, queue_type_of, true_speed
 
 NO_LIMIT = 0
 # https://www.rabbitmq.com/docs/confirms

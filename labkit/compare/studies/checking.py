@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from labkit.compare.compare import compare
-from labkit.compare.planning import MIN_SPED_UP, ComparisonPlan, plan_comparison
+from labkit.compare.preparation.planning import MIN_SPED_UP, ComparisonPlan, plan_comparison
 from labkit.compare.simulation import predicted
 from labkit.compare.studies.design import Design, Setup
 from labkit.compare.studies.running import RACE_OVERHEAD, Progress

@@ -11,17 +11,18 @@ from typing import Any
 from labkit import tasks
 from labkit.base import checks
 from labkit.base.words import duration, listed, plural
-from labkit.compare import planning, task_attributes
-from labkit.compare.description import describe
 from labkit.compare.feasibility import with_true_label
 from labkit.compare.model import refusals
 from labkit.compare.model.dispatch import OVERHEAD
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.preparation import planning
+from labkit.compare.preparation.description import describe
+from labkit.compare.preparation.utilization import as_stream, at_utilization, capacity_note, dots_per_second
 from labkit.compare.scenarios import Focus, Scenario
-from labkit.compare.strategy import STRATEGIES, Strategy, checked_strategies
+from labkit.compare.strategies import task_attributes
+from labkit.compare.strategies.scaling.strategy import Autoscale
+from labkit.compare.strategies.strategy import STRATEGIES, Strategy, checked_strategies
 from labkit.compare.studies import varied
 from labkit.compare.studies.quantities import check_class, deciding_quantity, measured_classes, parse_measure
-from labkit.compare.utilization import as_stream, at_utilization, capacity_note, dots_per_second
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import Fault
 from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from labkit.base import checks
 from labkit.base.words import brief, some
 from labkit.compare.model.replay import simulated_result
-from labkit.compare.planning import ComparisonPlan
+from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.errors import UsageError
 from labkit.results.comparisons.comparison_records import MAX_CLASSES
 from labkit.results.curves.curves import AVERAGE_FINISH, AVERAGE_WAIT, OUT_OF_ORDER, TOTAL_TIME, Quantity

@@ -15,7 +15,7 @@ import numpy as np
 
 from labkit.base.log import logger
 from labkit.compare.compare import compare
-from labkit.compare.planning import plan_comparison
+from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.studies.design import Design
 from labkit.compare.studies.sampling import Sample, samples_of, simulated_samples, with_loads
 from labkit.lab import Lab

@@ -8,14 +8,14 @@ from collections.abc import Sequence
 import numpy as np
 import numpy.typing as npt
 
-from labkit.compare import task_attributes
 from labkit.compare.feasibility import checked_layout
-from labkit.compare.layout import MAX_SIMULATED_QUEUES, ROUTING_SEED, BrokerFeatures
 from labkit.compare.model.replay import replay, simulated_result
+from labkit.compare.preparation.utilization import dots_per_second
+from labkit.compare.strategies import task_attributes
+from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES, ROUTING_SEED, BrokerFeatures
 from labkit.compare.studies.design import Design, Setup
 from labkit.compare.studies.quantities import measured_classes
 from labkit.compare.support.checking import check_model
-from labkit.compare.utilization import dots_per_second
 from labkit.results.comparisons import comparison_records
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.curves.curves import LOAD, TREND, WORK

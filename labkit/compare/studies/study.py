@@ -14,7 +14,7 @@ from labkit.base import checks
 from labkit.base.progress import waiting
 from labkit.base.words import duration, plural
 from labkit.compare.scenarios import Focus, Scenario
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.studies import checking, files, running
 from labkit.compare.studies.design import Design, design_study
 from labkit.errors import UsageError

@@ -9,7 +9,7 @@ from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import brief, numbered_twins, plural
-from labkit.compare.strategy import Strategy, with_settings
+from labkit.compare.strategies.strategy import Strategy, with_settings
 from labkit.errors import UsageError
 from labkit.results.curves.curves import Axis
 from labkit.tasks.patterns import Pattern

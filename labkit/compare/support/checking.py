@@ -10,12 +10,12 @@ from typing import Any, NamedTuple
 
 from labkit.base.words import brief, listed
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare import support_table as table
-from labkit.compare.layout import BrokerFeatures, Layout, queue_type_of
-from labkit.compare.strategy import Strategy, built_in_class
+from labkit.compare.strategies import support_table as table
+from labkit.compare.strategies.layout import BrokerFeatures, Layout, queue_type_of
+from labkit.compare.strategies.strategy import Strategy, built_in_class
+from labkit.compare.strategies.support_table import Column, Support, Treatment
 from labkit.compare.support import combinations
 from labkit.compare.support.combinations import Consumer
-from labkit.compare.support_table import Column, Support, Treatment
 from labkit.errors import UsageError
 from labkit.results.phrases import quoted
 

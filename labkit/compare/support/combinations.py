@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare.layout import BrokerFeatures
-from labkit.compare.scaling.strategy import Autoscale
-from labkit.compare.strategy import TYPES, Strategy
+from labkit.compare.strategies.layout import BrokerFeatures
+from labkit.compare.strategies.scaling.strategy import Autoscale
+from labkit.compare.strategies.strategy import TYPES, Strategy
 
 # Before 4.3, RabbitMQ checks consumer timeouts only once per minute, and doesn't support shorter ones.
 # https://www.rabbitmq.com/docs/4.2/consumers#acknowledgement-timeout

@@ -7,8 +7,8 @@ from dataclasses import fields
 from typing import Any
 
 from labkit.base.words import brief, plural
-from labkit.compare.layout import Layout, queue_type_of
-from labkit.compare.strategy import Strategy, built_in_class
+from labkit.compare.strategies.layout import Layout, queue_type_of
+from labkit.compare.strategies.strategy import Strategy, built_in_class
 from labkit.compare.support.checking import WORKER_DEFAULTS, warning
 
 

@@ -9,7 +9,7 @@ from urllib.parse import quote
 from labkit import tasks
 from labkit.brokers.faults import CTL_LIMIT, cut_off
 from labkit.brokers.local_broker import LocalBroker
-from labkit.compare.strategy import QueueType
+from labkit.compare.strategies.strategy import QueueType
 from labkit.errors import UsageError
 from labkit.exercises.lesson_09.node_trials import check_reach
 from labkit.exercises.shared.exercise import Function, expect, expect_numbers

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from labkit.base.words import duration, listed, plural, some
-from labkit.compare.catalog import ReservedWorkers
-from labkit.compare.layout import Layout
+from labkit.compare.preparation.timers import DEFAULT_CONSUMER_TIMEOUT
+from labkit.compare.strategies.catalog import ReservedWorkers
+from labkit.compare.strategies.layout import Layout
 from labkit.compare.support.checking import check_model
-from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.results.phrases import capitalized
 from labkit.results.ranking.focus import class_groups, key_groups
 from labkit.results.ranking.measures import LONGEST_WAIT, TOTAL_TIME, WAIT_95, Measure, task_measure

@@ -12,7 +12,7 @@ import numpy as np
 
 from labkit.base.words import duration, listed, plural, prefetch_limit
 from labkit.compare.model.refusals import MAX_WORKERS
-from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
+from labkit.compare.preparation.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.results.phrases import SIMULATED
 from labkit.tools.plan.worker_counts import SAFE_TO_HOLD
 

@@ -11,8 +11,8 @@ from typing import Literal, NamedTuple
 
 from labkit.base.words import duration, listed, plural
 from labkit.compare.compare import compare
-from labkit.compare.layout import BrokerFeatures
 from labkit.compare.simulation import predicted
+from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.results.comparisons.comparison import Comparison

@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, field
 
-from labkit.compare.layout import BrokerFeatures, Layout
-from labkit.compare.strategy import Strategy, with_settings
-from labkit.compare.timers import StrategyTimers
+from labkit.compare.preparation.timers import StrategyTimers
+from labkit.compare.strategies.layout import BrokerFeatures, Layout
+from labkit.compare.strategies.strategy import Strategy, with_settings
 from labkit.results.one_run.simulated import Replayed
 from labkit.results.phrases import quoted
 from labkit.results.ranking.strategy_result import Result

@@ -11,13 +11,14 @@ from statistics import fmean
 from labkit.base import checks
 from labkit.base.progress import Wait, waiting
 from labkit.base.words import plural
-from labkit.compare import STRATEGIES, task_attributes
+from labkit.compare import STRATEGIES
 from labkit.compare.feasibility import with_true_label
 from labkit.compare.model import refusals
 from labkit.compare.model.replay import simulated_result
-from labkit.compare.planning import DEFAULT_WORKERS
+from labkit.compare.preparation.planning import DEFAULT_WORKERS
 from labkit.compare.scenarios import FOCUSES
-from labkit.compare.strategy import Strategy, checked_strategies
+from labkit.compare.strategies import task_attributes
+from labkit.compare.strategies.strategy import Strategy, checked_strategies
 from labkit.errors import UsageError
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.one_run.simulated import SimulatedWorkload

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 
 from labkit.compare.feasibility import checked_layout
-from labkit.compare.layout import MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
 from labkit.compare.model import refusals
 from labkit.compare.model.replay import replay
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
+from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.support.checking import check_model
 from labkit.errors import UsageError
 from labkit.results.one_run.simulated import Replayed, SimulatedWorkload

@@ -10,10 +10,10 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from labkit.compare.layout import MAX_QUEUES, BrokerFeatures
-from labkit.compare.planning import ComparisonPlan, plan_comparison
-from labkit.compare.strategy import Strategy
-from labkit.compare.timers import round_down
+from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
+from labkit.compare.preparation.timers import round_down
+from labkit.compare.strategies.layout import MAX_QUEUES, BrokerFeatures
+from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.turns import room_for_workers
 from labkit.results.one_run.simulated import Replayed, Seconds, SimulatedWorkload
 from labkit.tasks import Task, timed

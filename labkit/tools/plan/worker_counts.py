@@ -13,7 +13,7 @@ import numpy.typing as npt
 from labkit.compare.model.dispatch import dispatch
 from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.model.topology import ModelTopology
-from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
+from labkit.compare.preparation.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.results.one_run.simulated import Replayed
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
 from labkit.tasks.workloads import find_bursts

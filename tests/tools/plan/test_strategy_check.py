@@ -8,7 +8,7 @@ import pytest
 
 from labkit import tasks
 from labkit.compare import Comparison, Result, simulate
-from labkit.compare.layout import MAX_QUEUES, BrokerFeatures
+from labkit.compare.strategies.layout import MAX_QUEUES, BrokerFeatures
 from labkit.plan import StrategyCheck, check, plan
 from labkit.results.one_run.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload

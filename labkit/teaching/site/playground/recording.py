@@ -10,9 +10,9 @@ from datetime import date
 from labkit.base.log import logger
 from labkit.compare import STRATEGIES, Comparison, ComparisonPlan, Result, Scenario, Strategy, plan_comparison
 from labkit.compare.course_file import BUILT_IN_STRATEGIES
-from labkit.compare.layout import BrokerFeatures
-from labkit.compare.planning import DEFAULT_STRATEGIES
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.preparation.planning import DEFAULT_STRATEGIES
+from labkit.compare.strategies.layout import BrokerFeatures
+from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import UsageError
 from labkit.lab import Lab
 

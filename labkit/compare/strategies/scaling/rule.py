@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.results.run_facts.scaling import ScalerSettings
 
 

@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from labkit.base.log import logger
-from labkit.compare.fault_targets import FaultTarget
-from labkit.compare.scaling.strategy import Autoscale
+from labkit.compare.fault_injection.fault_targets import FaultTarget
+from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import BrokerError, LabError
 from labkit.faults import FAULTS
 from labkit.lab import Lab

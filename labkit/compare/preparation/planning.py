@@ -12,18 +12,19 @@ from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.words import duration, plural, some
 from labkit.base.worker_names import worker_names
-from labkit.compare import task_attributes, timers
-from labkit.compare.description import describe
 from labkit.compare.feasibility import checked_layout, team_settings, with_true_label
-from labkit.compare.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
 from labkit.compare.model import refusals
-from labkit.compare.scaling.strategy import Autoscale, likely_team
+from labkit.compare.preparation import timers
+from labkit.compare.preparation.description import describe
+from labkit.compare.preparation.shortage import shortage
+from labkit.compare.preparation.utilization import capacity_note, dots_per_second
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
-from labkit.compare.shortage import shortage
-from labkit.compare.strategy import Strategy, checked_strategies, with_settings
+from labkit.compare.strategies import task_attributes
+from labkit.compare.strategies.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
+from labkit.compare.strategies.scaling.strategy import Autoscale, likely_team
+from labkit.compare.strategies.strategy import Strategy, checked_strategies, with_settings
 from labkit.compare.support.checking import check_model
 from labkit.compare.turns import ONLY_THREADS_RACE, file_obstacle, reason_for_turns
-from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import JOIN, Fault, checked_schedule
 from labkit.ledger.roster import free_names

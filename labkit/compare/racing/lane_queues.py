@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit.base.log import ignoring
 from labkit.clients.retries import Retries
-from labkit.compare.layout import DEFAULT_QUEUE
+from labkit.compare.strategies.layout import DEFAULT_QUEUE
 from labkit.errors import QueueMissingError
 from labkit.lab import Lab
 from labkit.lab.retry_queues import delay_queue

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from labkit.base.progress import waiting
-from labkit.compare.fault_clock import FaultClock, nothing_running
-from labkit.compare.lane import Lane
-from labkit.compare.planning import ComparisonPlan
-from labkit.compare.worker_pool import WorkerPool
+from labkit.compare.fault_injection.fault_clock import FaultClock, nothing_running
+from labkit.compare.preparation.planning import ComparisonPlan
+from labkit.compare.racing.lane import Lane
+from labkit.compare.racing.worker_pool import WorkerPool
 from labkit.errors import CancelledError, WaitTimeoutError
 from labkit.lab import Lab
 from labkit.results.ranking.strategy_result import Result

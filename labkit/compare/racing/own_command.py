@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from labkit.base.words import listed, plural, prefetch_limit, split_words
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.strategy import Strategy
+from labkit.compare.strategies.support_table import SETTINGS
 from labkit.compare.support.checking import warning
-from labkit.compare.support_table import SETTINGS
 from labkit.errors import UsageError
 from labkit.ledger import Span
 from labkit.ledger.worker_setup import WorkerSetup

@@ -16,8 +16,8 @@ from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import brief, some
-from labkit.compare.layout import MAX_PRIORITY, BrokerFeatures, Layout, queue_type_of
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.layout import MAX_PRIORITY, BrokerFeatures, Layout, queue_type_of
+from labkit.compare.strategies.strategy import Strategy
 
 # From 4.0 to 4.2, a quorum queue treats this priority and above as "high", and the rest as "normal".
 QUORUM_HIGH_PRIORITY = 5

@@ -13,9 +13,15 @@ from typing import Any, ClassVar, get_args
 from labkit.base import checks
 from labkit.base.words import plural, prefetch_limit, without_logins
 from labkit.clients.worker_settings import TeamSettings, boolean, setting
-from labkit.compare import parameters, pika_lines, typed_settings
-from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Destination, Layout, queue_per_worker
-from labkit.compare.parameters import with_settings as with_settings
+from labkit.compare.strategies import parameters, pika_lines, typed_settings
+from labkit.compare.strategies.layout import (
+    DEFAULT_QUEUE,
+    BrokerFeatures,
+    Destination,
+    Layout,
+    queue_per_worker,
+)
+from labkit.compare.strategies.parameters import with_settings as with_settings
 from labkit.errors import UsageError
 from labkit.management.api_objects import QueueType as QueueType
 from labkit.tasks import Task

@@ -9,10 +9,10 @@ from typing import Any, Literal, NamedTuple
 from labkit.base.words import duration
 from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
-from labkit.compare import own_command
-from labkit.compare.fault_targets import PROCESS_ACTIONS
-from labkit.compare.planning import ComparisonPlan, Entry
-from labkit.compare.strategy import Strategy
+from labkit.compare.fault_injection.fault_targets import PROCESS_ACTIONS
+from labkit.compare.preparation.planning import ComparisonPlan, Entry
+from labkit.compare.racing import own_command
+from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.support.checking import (
     USE_THREADS as USE_THREADS,
 )

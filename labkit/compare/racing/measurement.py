@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from labkit.base import checks
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.strategy import Strategy
 from labkit.results.one_run.run import Run
 from labkit.results.ranking.strategy_result import Result, with_ideal
 from labkit.tasks import Task

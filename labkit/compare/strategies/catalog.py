@@ -13,12 +13,12 @@ from typing import Any
 from labkit.base import checks
 from labkit.base.words import plural, some
 from labkit.clients.worker_settings import setting
-from labkit.compare import pika_lines
-from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout, queue_per_worker
-from labkit.compare.priorities import QUORUM_HIGH_PRIORITY
-from labkit.compare.scaling.strategy import Autoscale as Autoscale
-from labkit.compare.strategy import RACE_ONLY, Strategy, with_settings
-from labkit.compare.task_attributes import LONG, SHORT, quickest_class
+from labkit.compare.strategies import pika_lines
+from labkit.compare.strategies.layout import DEFAULT_QUEUE, BrokerFeatures, Layout, queue_per_worker
+from labkit.compare.strategies.priorities import QUORUM_HIGH_PRIORITY
+from labkit.compare.strategies.scaling.strategy import Autoscale as Autoscale
+from labkit.compare.strategies.strategy import RACE_ONLY, Strategy, with_settings
+from labkit.compare.strategies.task_attributes import LONG, SHORT, quickest_class
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
 from labkit.tasks.typed_durations import parse_duration

@@ -8,8 +8,8 @@ from itertools import cycle, islice
 from random import Random
 
 from labkit.compare.feasibility import team_settings
-from labkit.compare.layout import true_speed
-from labkit.compare.strategy import Strategy, built_in_class
+from labkit.compare.strategies.layout import true_speed
+from labkit.compare.strategies.strategy import Strategy, built_in_class
 from labkit.errors import UsageError
 from labkit.results.phrases import quoted
 from labkit.tasks import Task

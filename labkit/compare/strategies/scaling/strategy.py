@@ -11,9 +11,9 @@ from typing import Any
 from labkit.base import checks
 from labkit.base.words import plural
 from labkit.clients.worker_settings import setting
-from labkit.compare import pika_lines
-from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies import pika_lines
+from labkit.compare.strategies.layout import DEFAULT_QUEUE, BrokerFeatures, Layout
+from labkit.compare.strategies.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.results.phrases import quoted
 from labkit.tasks import Task

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from statistics import fmean
 
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies.strategy import Strategy
 from labkit.results.run_facts.notes import PRIORITY_NOTE, SPLIT_NOTE
 from labkit.tasks import Task
 

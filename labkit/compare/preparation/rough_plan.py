@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from labkit.base.words import duration, plural
-from labkit.compare.layout import MAX_SIMULATED_QUEUES
 from labkit.compare.model import refusals
-from labkit.compare.planning import TOO_LONG_FROM, ComparisonPlan, Entry, plan_comparison
-from labkit.compare.shortage import shortage
-from labkit.compare.strategy import Strategy
+from labkit.compare.preparation.planning import TOO_LONG_FROM, ComparisonPlan, Entry, plan_comparison
+from labkit.compare.preparation.shortage import shortage
+from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES
+from labkit.compare.strategies.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.results.one_run.simulated import SimulatedWorkload
 

@@ -8,7 +8,7 @@ from dataclasses import Field, fields
 from typing import Any, ClassVar, Protocol
 
 from labkit.base.words import without_logins
-from labkit.compare.support_table import SETTINGS, YES
+from labkit.compare.strategies.support_table import SETTINGS, YES
 
 POOL_CALLBACK = "submit_to_pool"
 ROUTING_METHODS = ("queue_for", "choose_queue", "priority_for", "queue_arguments", "queues_for")

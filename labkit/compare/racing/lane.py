@@ -11,16 +11,16 @@ from typing import Any
 from labkit.base.machine_load import LoadWatch
 from labkit.base.words import without_logins
 from labkit.clients.producer import Route
-from labkit.compare import timers
-from labkit.compare.lane_faults import LaneInjector
-from labkit.compare.lane_queues import LaneQueues
-from labkit.compare.load_routing import LoadRouter
-from labkit.compare.own_command import UNSEEN_STARTS, early_acks, mismatches
-from labkit.compare.planning import ComparisonPlan, Entry
-from labkit.compare.scaling.scaler import Scaler
-from labkit.compare.scaling.strategy import Autoscale
-from labkit.compare.scaling.team import ScaledTeam
-from labkit.compare.worker_pool import WorkerPool, check_entry
+from labkit.compare.fault_injection.lane_faults import LaneInjector
+from labkit.compare.preparation import timers
+from labkit.compare.preparation.planning import ComparisonPlan, Entry
+from labkit.compare.racing.lane_queues import LaneQueues
+from labkit.compare.racing.load_routing import LoadRouter
+from labkit.compare.racing.own_command import UNSEEN_STARTS, early_acks, mismatches
+from labkit.compare.racing.worker_pool import WorkerPool, check_entry
+from labkit.compare.strategies.scaling.scaler import Scaler
+from labkit.compare.strategies.scaling.strategy import Autoscale
+from labkit.compare.strategies.scaling.team import ScaledTeam
 from labkit.lab.fault_schedule import Fault
 from labkit.ledger import Ledger
 from labkit.results.one_run.run import Run

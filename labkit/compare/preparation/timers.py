@@ -10,9 +10,9 @@ from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import duration
-from labkit.compare import support_table as table
-from labkit.compare.layout import BrokerFeatures, Layout, queue_type_of
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategies import support_table as table
+from labkit.compare.strategies.layout import BrokerFeatures, Layout, queue_type_of
+from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.support.checking import check_support, nouns, used_by
 from labkit.compare.support.combinations import MIN_CONSUMER_TIMEOUT_BEFORE_4_3
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from labkit.base.words import duration, plural
-from labkit.compare.layout import Layout
+from labkit.compare.strategies.layout import Layout
 
 if TYPE_CHECKING:
     from labkit.results.one_run.simulated import SimulatedWorkload

@@ -10,7 +10,13 @@ from functools import partial
 
 import pika
 
-from labkit.compare.fault_targets import THREAD_ACTIONS, FaultInjector, FaultTarget, Outcome, new_worker_name
+from labkit.compare.fault_injection.fault_targets import (
+    THREAD_ACTIONS,
+    FaultInjector,
+    FaultTarget,
+    Outcome,
+    new_worker_name,
+)
 from labkit.errors import LabError, UsageError
 from labkit.faults import JOIN
 from labkit.lab import Lab

@@ -10,8 +10,8 @@ from contextlib import closing
 from labkit.base.log import ignoring
 from labkit.clients.producer import Route
 from labkit.compare.feasibility import checked_chooser
-from labkit.compare.layout import ROUTING_SEED
-from labkit.compare.planning import Entry
+from labkit.compare.preparation.planning import Entry
+from labkit.compare.strategies.layout import ROUTING_SEED
 from labkit.errors import LabError
 from labkit.ledger import Ledger, Outcome
 from labkit.loads.common_prefix import common_prefix

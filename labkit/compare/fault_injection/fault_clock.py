@@ -8,7 +8,7 @@ from functools import partial
 
 from labkit.base import checks
 from labkit.base.log import logger
-from labkit.compare.fault_targets import FaultInjector, FaultTarget, Outcome
+from labkit.compare.fault_injection.fault_targets import FaultInjector, FaultTarget, Outcome
 from labkit.errors import LabError, NotOurBrokerError, UsageError
 from labkit.faults import FaultKind, fault_named
 from labkit.lab import Lab

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from contextlib import closing
 
 from labkit.base.log import logger
-from labkit.compare.scaling.rule import ScalingRule
-from labkit.compare.scaling.strategy import Autoscale
-from labkit.compare.scaling.team import ScaledTeam
+from labkit.compare.strategies.scaling.rule import ScalingRule
+from labkit.compare.strategies.scaling.strategy import Autoscale
+from labkit.compare.strategies.scaling.team import ScaledTeam
 from labkit.errors import LabError
 from labkit.lab import Lab
 from labkit.management import Management
