@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from labkit.compat.aliases import adds_to
-from labkit.live.picture import Picture
-from labkit.live.run_state import RunState
-from labkit.live.scene import Bin, QueueRow, Scene, WorkerRow
-from labkit.live.scene_text import scene_text, still
+from labkit.live.scenes.picture import Picture
+from labkit.live.scenes.scene import Bin, QueueRow, Scene, WorkerRow
+from labkit.live.scenes.scene_text import scene_text, still
+from labkit.live.state.run_state import RunState
 
 
 @adds_to(Picture)

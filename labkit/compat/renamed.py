@@ -158,6 +158,10 @@ SUBFOLDERS = {
         "catalog layout parameters pika_lines priorities scaling strategy support_table task_attributes"
         " typed_settings"
     ),
+    "labkit.live.following": "lab_follower lab_observer program_output restart_check",
+    "labkit.live.races": "findings lane_picture race_film race_follower",
+    "labkit.live.scenes": "captions consumer_labels film histories picture played_run scene scene_text",
+    "labkit.live.state": "dispatch observations run_state task_locations worker_log",
 }
 
 # Names in a module. The target is another name in that module, "module:name", or "module:" for a whole module.
@@ -289,8 +293,8 @@ NAMES = {
     },
     "labkit.live": {"Replay": "Playback", "replay": "playback"},
     "labkit.live.faults": {"Fault": "labkit.faults:FaultKind"},
-    "labkit.live.findings": {"Finding": "LaneFinding"},
-    "labkit.live.observations": {"QueueSettings": "DeclaredQueue"},
+    "labkit.live.races.findings": {"Finding": "LaneFinding"},
+    "labkit.live.state.observations": {"QueueSettings": "DeclaredQueue"},
     "labkit.loads": {"Meter": "RunningTotal"},
     "labkit.panels.experiment": {"Setting": "Control", "Experiment": "PanelExperiment"},
     "labkit.tools.plan.broker_check": {"HasExperiments": "Lab"},
@@ -494,7 +498,7 @@ EXTENSIONS = {
     "labkit.lab.lab": "labkit.compat.lab",
     "labkit.lab.survival": "labkit.compat.survival",
     "labkit.ledger.ledger": "labkit.compat.ledger",
-    "labkit.live.picture": "labkit.compat.live",
+    "labkit.live.scenes.picture": "labkit.compat.live",
     "labkit.results.comparisons.comparison": "labkit.compat.comparison",
     "labkit.tap.tap": "labkit.compat.tap",
     "labkit.tap.tcp_proxy": "labkit.compat.tcp_proxy",

@@ -20,13 +20,13 @@ from labkit.base.streams import enable_escape_sequences
 from labkit.base.words import plain
 from labkit.ledger import Ledger
 from labkit.live import front_end
-from labkit.live.film import Film, SceneStore
-from labkit.live.histories import history
 from labkit.live.html_player import player_html, reel_html, scenes_of
-from labkit.live.picture import Picture
-from labkit.live.run_state import RunState
-from labkit.live.scene import Scene
-from labkit.live.scene_text import still
+from labkit.live.scenes.film import Film, SceneStore
+from labkit.live.scenes.histories import history
+from labkit.live.scenes.picture import Picture
+from labkit.live.scenes.scene import Scene
+from labkit.live.scenes.scene_text import still
+from labkit.live.state.run_state import RunState
 
 VIEW = "application/vnd.jupyter.widget-view+json"  # the MIME type of a widget
 

@@ -11,11 +11,11 @@ from labkit.ledger import Outcome
 from labkit.ledger import task_states as states
 from labkit.ledger.recent_ledger import RecentLedger
 from labkit.live.display import EmbeddedView
-from labkit.live.film import SceneStore
-from labkit.live.histories import history
-from labkit.live.picture import BINS, Picture
-from labkit.live.run_state import RunState
-from labkit.live.scene import Bin, Scene, Token, WorkerRow
+from labkit.live.scenes.film import SceneStore
+from labkit.live.scenes.histories import history
+from labkit.live.scenes.picture import BINS, Picture
+from labkit.live.scenes.scene import Bin, Scene, Token, WorkerRow
+from labkit.live.state.run_state import RunState
 from labkit.results.explanation.ending import DONE, WITH_WORKERS, Place
 
 # The latest tasks that each worker shows, in a tray of two rows or of one. More would lose their labels.

@@ -13,12 +13,12 @@ from pathlib import Path
 from labkit.base import checks
 from labkit.errors import SetupError
 from labkit.live import front_end
-from labkit.live.film import Film, SceneStore, ticks
-from labkit.live.histories import all_histories
-from labkit.live.played_run import PlayedRun
-from labkit.live.race_film import Runs, as_runs, lane_film, recorded_race
-from labkit.live.scene import Scene
-from labkit.live.scene_text import still
+from labkit.live.races.race_film import Runs, as_runs, lane_film, recorded_race
+from labkit.live.scenes.film import Film, SceneStore, ticks
+from labkit.live.scenes.histories import all_histories
+from labkit.live.scenes.played_run import PlayedRun
+from labkit.live.scenes.scene import Scene
+from labkit.live.scenes.scene_text import still
 from labkit.results.one_run.run import Run
 
 MIN_HEIGHT = 150  # CSS pixels

@@ -15,13 +15,13 @@ from labkit.lab import Lab
 from labkit.ledger import Ledger
 from labkit.live import display
 from labkit.live.faults import Buttons, offered
-from labkit.live.film import Film
-from labkit.live.histories import all_histories
-from labkit.live.lab_follower import LabFollower
-from labkit.live.picture import Picture
-from labkit.live.race_follower import MAX_INTERVAL, Races
-from labkit.live.scene import Scene
-from labkit.live.scene_text import scene_text
+from labkit.live.following.lab_follower import LabFollower
+from labkit.live.races.race_follower import MAX_INTERVAL, Races
+from labkit.live.scenes.film import Film
+from labkit.live.scenes.histories import all_histories
+from labkit.live.scenes.picture import Picture
+from labkit.live.scenes.scene import Scene
+from labkit.live.scenes.scene_text import scene_text
 from labkit.loads import Sample
 
 FPS = 12  # scenes per second; the browser animates what happens in between

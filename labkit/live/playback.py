@@ -12,13 +12,13 @@ from labkit.base import checks
 from labkit.base.notebook import show
 from labkit.errors import UsageError
 from labkit.live import display
-from labkit.live.film import Film
 from labkit.live.html_player import player_html, scenes_of
 from labkit.live.live_view import FPS, TERMINAL_FPS
-from labkit.live.played_run import PlayedRun
-from labkit.live.race_film import Runs, recorded_race
-from labkit.live.scene import Scene
-from labkit.live.scene_text import scene_text
+from labkit.live.races.race_film import Runs, recorded_race
+from labkit.live.scenes.film import Film
+from labkit.live.scenes.played_run import PlayedRun
+from labkit.live.scenes.scene import Scene
+from labkit.live.scenes.scene_text import scene_text
 from labkit.results.comparisons.comparison import Result
 from labkit.results.one_run.run import Run
 

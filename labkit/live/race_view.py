@@ -10,13 +10,13 @@ from typing import Any
 from labkit.compare import Race
 from labkit.live.display import EmbeddedView
 from labkit.live.faults import chosen_faults
-from labkit.live.film import Film
 from labkit.live.html_player import valid_height
 from labkit.live.live_view import FPS
-from labkit.live.race_film import Runs, as_runs, race_scene, recorded_race
-from labkit.live.race_follower import Races
-from labkit.live.scene import Scene
-from labkit.live.scene_text import scene_text
+from labkit.live.races.race_film import Runs, as_runs, race_scene, recorded_race
+from labkit.live.races.race_follower import Races
+from labkit.live.scenes.film import Film
+from labkit.live.scenes.scene import Scene
+from labkit.live.scenes.scene_text import scene_text
 
 DEFAULT_HEIGHT = 400  # CSS pixels
 

@@ -23,13 +23,13 @@ from labkit.brokers import Broker
 from labkit.ledger.recent_ledger import RecentLedger
 from labkit.live import front_end
 from labkit.live.endless_picture import Detail, EndlessPicture, EndlessView
-from labkit.live.film import Film
 from labkit.live.live_loads import LiveLoads
 from labkit.live.live_view import FPS
-from labkit.live.observations import DeclaredQueue
-from labkit.live.race_follower import MAX_INTERVAL
-from labkit.live.run_state import RunState
-from labkit.live.scene import Scene
+from labkit.live.races.race_follower import MAX_INTERVAL
+from labkit.live.scenes.film import Film
+from labkit.live.scenes.scene import Scene
+from labkit.live.state.observations import DeclaredQueue
+from labkit.live.state.run_state import RunState
 from labkit.loads import Loads
 from labkit.panels import hands_on_controls as controls
 from labkit.panels import hands_on_news as news

@@ -13,8 +13,8 @@ from labkit.compare import Fault
 from labkit.compare.fault_injection import fault_targets
 from labkit.compare.racing.worker_pool import fault_refusal
 from labkit.faults import FAULTS, find_fault
-from labkit.live.dispatch import Dispatch
 from labkit.live.faults import chosen_faults
+from labkit.live.state.dispatch import Dispatch
 from labkit.playground import ScheduledFault
 from labkit.results.explanation.disturbances import disturbances_of
 from labkit.results.run_facts.worker_activity import slower_workers

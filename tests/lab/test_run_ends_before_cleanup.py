@@ -5,7 +5,7 @@ from support.waiting import until
 
 from labkit import Run, live, tables, tasks
 from labkit.ledger import Kind, Ledger, Outcome
-from labkit.live.played_run import PlayedRun
+from labkit.live.scenes.played_run import PlayedRun
 
 
 def ready_and_held(scene):

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from labkit.ledger import Kind, Ledger, Outcome, ledger_file
 from labkit.ledger.evidence import Evidence
-from labkit.live.run_state import RunState
+from labkit.live.state.run_state import RunState
 from labkit.loads import expected_loads
 from labkit.results import tables
 

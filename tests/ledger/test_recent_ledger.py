@@ -7,7 +7,7 @@ import pytest
 from labkit.ledger import Kind, Outcome, recent_ledger
 from labkit.ledger.recent_ledger import KEPT_TASKS, TRIM_INTERVAL, RecentLedger
 from labkit.live.endless_picture import Detail, EndlessPicture
-from labkit.live.run_state import RunState
+from labkit.live.state.run_state import RunState
 from labkit.tasks import Task
 
 NAMES = ("Ada", "Ben", "Cleo")

@@ -8,9 +8,9 @@ from support.made_up_runs import some_history
 from support.simulated_runs import scripted, workload
 
 from labkit.ledger import Kind, Ledger
-from labkit.live.picture import Picture
-from labkit.live.run_state import RunState
-from labkit.live.scene_text import scene_text
+from labkit.live.scenes.picture import Picture
+from labkit.live.scenes.scene_text import scene_text
+from labkit.live.state.run_state import RunState
 
 pytestmark = pytest.mark.quick
 

@@ -19,11 +19,11 @@ from labkit.charts.drawing.chart_input import chart_inputs
 from labkit.errors import SavedRunError, UsageError
 from labkit.ledger import Kind, Ledger, ledger_file
 from labkit.live.display import TerminalView
-from labkit.live.film import LINGER, MAX_SCENES, Film, SceneStore
 from labkit.live.html_player import scenes_of
-from labkit.live.picture import Picture
-from labkit.live.run_state import RunState
-from labkit.live.scene_text import scene_text, still
+from labkit.live.scenes.film import LINGER, MAX_SCENES, Film, SceneStore
+from labkit.live.scenes.picture import Picture
+from labkit.live.scenes.scene_text import scene_text, still
+from labkit.live.state.run_state import RunState
 from labkit.results.one_run.run import Run
 
 TIMEOUT = 60  # seconds, generous for a busy machine

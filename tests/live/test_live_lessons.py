@@ -8,10 +8,10 @@ from support.waiting import until
 from labkit import live, tasks
 from labkit.ledger import Delivery, Kind, Ledger
 from labkit.ledger.events import RETURNED_AT_ONCE
+from labkit.live.following.lab_observer import LabObserver
 from labkit.live.html_player import scenes_of
-from labkit.live.lab_observer import LabObserver
-from labkit.live.observations import Report, observations_of
-from labkit.live.worker_log import WorkerLog
+from labkit.live.state.observations import Report, observations_of
+from labkit.live.state.worker_log import WorkerLog
 from labkit.results import Run
 
 TIMEOUT = 60  # seconds, generous for a busy machine

@@ -8,10 +8,10 @@ from support.waiting import until
 from labkit import live, tasks
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.routing import Subscription
-from labkit.live.histories import history
-from labkit.live.played_run import PlayedRun
-from labkit.live.race_film import last_lane
-from labkit.live.scene_text import scene_text
+from labkit.live.races.race_film import last_lane
+from labkit.live.scenes.histories import history
+from labkit.live.scenes.played_run import PlayedRun
+from labkit.live.scenes.scene_text import scene_text
 from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from labkit.live.program_output import MAX_LINE_LENGTH, MAX_LINES, RECENT_CHARACTERS, ProgramOutput
+from labkit.live.following.program_output import MAX_LINE_LENGTH, MAX_LINES, RECENT_CHARACTERS, ProgramOutput
 from labkit.programs.program import Program
 
 PRINT_FILE = "import sys; sys.stdout.buffer.write(open(sys.argv[1], 'rb').read())"

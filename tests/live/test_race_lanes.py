@@ -10,13 +10,13 @@ from labkit.errors import UsageError
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
 from labkit.live import front_end
-from labkit.live.dispatch import MAX_COLORS, Workload
-from labkit.live.film import LEAD_IN
 from labkit.live.html_player import scenes_of
-from labkit.live.lane_picture import LanePicture
-from labkit.live.race_film import MAX_LANE_SCENES, lane_film, last_lane, recorded_race
-from labkit.live.run_state import RunState
-from labkit.live.scene_text import scene_text
+from labkit.live.races.lane_picture import LanePicture
+from labkit.live.races.race_film import MAX_LANE_SCENES, lane_film, last_lane, recorded_race
+from labkit.live.scenes.film import LEAD_IN
+from labkit.live.scenes.scene_text import scene_text
+from labkit.live.state.dispatch import MAX_COLORS, Workload
+from labkit.live.state.run_state import RunState
 from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 

@@ -5,8 +5,8 @@ from support.live_frames import statuses
 from support.made_up_shifts import CRASHED, SIGTERM, flapping, graceful, returning
 
 from labkit import live, tasks
-from labkit.live.played_run import PlayedRun
-from labkit.live.race_film import lane_film, last_lane
+from labkit.live.races.race_film import lane_film, last_lane
+from labkit.live.scenes.played_run import PlayedRun
 
 
 def scene_at(run, second):

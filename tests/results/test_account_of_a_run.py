@@ -16,8 +16,8 @@ from labkit.ledger.events import RETURNED_AT_ONCE
 from labkit.ledger.evidence import AUTO_ACK, PROBED, PROBED_AUTO_ACK
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.lab_actions import Action, LabAction
-from labkit.live.picture import Picture
-from labkit.live.run_state import RunState
+from labkit.live.scenes.picture import Picture
+from labkit.live.state.run_state import RunState
 from labkit.results import Run
 from labkit.results.explanation.account import MANY_DELIVERIES, account_of, ending_of
 from labkit.results.explanation.disturbances import disturbances_of, missed_crashes

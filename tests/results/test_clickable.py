@@ -4,7 +4,7 @@ import pytest
 
 from labkit import charts, tasks
 from labkit.ledger import Kind, Ledger
-from labkit.live.histories import history
+from labkit.live.scenes.histories import history
 from labkit.results.one_run import task_popups
 
 

@@ -7,7 +7,7 @@ from labkit.charts.timelines import timeline_text
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.evidence import FOREIGN
 from labkit.ledger.lab_actions import Action, LabAction
-from labkit.live.played_run import PlayedRun
+from labkit.live.scenes.played_run import PlayedRun
 from labkit.results.run_facts.run_history import history_of
 
 

@@ -15,7 +15,7 @@ from labkit.ledger.limits import ChannelLimits, ConsumerLimit, Limits, UnusedQos
 from labkit.ledger.roster import MAX_CHANGES
 from labkit.ledger.routing import QueueSettings
 from labkit.ledger.windows import Window, window_at, window_of
-from labkit.live.consumer_labels import window_label
+from labkit.live.scenes.consumer_labels import window_label
 from labkit.results.explanation.limit_causes import full_windows, unused_limits, unusual_capacities
 from labkit.results.explanation.limit_findings import Capacity, FullWindow, MixedLimits, UnusedLimit
 from labkit.results.run_facts.worker_windows import RunWindow, final_window, holdings_of, is_full, run_window

@@ -6,7 +6,7 @@ import json
 import re
 
 from labkit.lesson.lesson_file import HEADING
-from labkit.live.scene import Token
+from labkit.live.scenes.scene import Token
 from support.kernels import core
 from support.lessons import MAIN_PATH
 

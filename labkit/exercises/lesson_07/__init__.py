@@ -26,7 +26,7 @@ from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import card, html_lines
 from labkit.lesson.asking import ask, feedback_area
-from labkit.live.observations import observations_of
+from labkit.live.state.observations import observations_of
 from labkit.tap import Tap
 
 texts = Texts("lesson_07")

@@ -13,9 +13,9 @@ from labkit.base.log import ignoring
 from labkit.errors import LabError, QueueMissingError
 from labkit.lab import Lab
 from labkit.ledger.fate import never_existed
-from labkit.live.observations import DeclaredQueue, Report, observations_of
-from labkit.live.program_output import ProgramOutput
-from labkit.live.restart_check import RestartCheck
+from labkit.live.following.program_output import ProgramOutput
+from labkit.live.following.restart_check import RestartCheck
+from labkit.live.state.observations import DeclaredQueue, Report, observations_of
 from labkit.management.topology import Topology
 
 REPORT = re.compile(r"^(started|redelivered|sent) (.+?) *$", re.MULTILINE)

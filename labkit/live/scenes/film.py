@@ -7,7 +7,7 @@ import math
 import secrets
 from collections.abc import Sequence
 
-from labkit.live.scene import Scene
+from labkit.live.scenes.scene import Scene
 
 LEAD_IN = 0.3  # seconds of film before the first task
 LINGER = 1.7  # seconds of film after the last change, in which the tasks reach their places

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, WorkerRecord
-from labkit.live.dispatch import Dispatch
-from labkit.live.observations import DeclaredQueue, observations_of
-from labkit.live.picture import Picture
-from labkit.live.run_state import RunState
+from labkit.live.scenes.picture import Picture
+from labkit.live.state.dispatch import Dispatch
+from labkit.live.state.observations import DeclaredQueue, observations_of
+from labkit.live.state.run_state import RunState
 from labkit.results.one_run.run import Run
 
 AFTER_LAST_EVENT = 0.05  # seconds of the run that are still shown

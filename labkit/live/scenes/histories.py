@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
-from labkit.live.run_state import RunState
+from labkit.live.state.run_state import RunState
 from labkit.results.one_run.task_history import task_histories, task_history
 
 # A larger run's histories would make the page too big, so they are only available from the kernel.

@@ -8,14 +8,14 @@ from collections.abc import Iterable, Sequence
 from labkit.base.words import duration, plural
 from labkit.ledger import WorkerRecord
 from labkit.ledger import task_states as states
-from labkit.live.consumer_labels import prefetch_by_queue, priority_label
-from labkit.live.dispatch import Workload
-from labkit.live.findings import LaneFinding, finding
-from labkit.live.picture import Pace, Picture
-from labkit.live.run_state import RunState
-from labkit.live.scene import LaneQueue, LaneWorker, Scene, Token
-from labkit.live.task_locations import WorkerTasks
-from labkit.live.worker_log import WorkerLog
+from labkit.live.races.findings import LaneFinding, finding
+from labkit.live.scenes.consumer_labels import prefetch_by_queue, priority_label
+from labkit.live.scenes.picture import Pace, Picture
+from labkit.live.scenes.scene import LaneQueue, LaneWorker, Scene, Token
+from labkit.live.state.dispatch import Workload
+from labkit.live.state.run_state import RunState
+from labkit.live.state.task_locations import WorkerTasks
+from labkit.live.state.worker_log import WorkerLog
 from labkit.loads import Load
 from labkit.results.explanation.tally import REJECTED, RETRYING, tally_of
 from labkit.results.one_run.run import Run

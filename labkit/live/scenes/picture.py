@@ -12,13 +12,13 @@ from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.ledger.routing import Subscription
 from labkit.ledger.windows import window_at
-from labkit.live import captions
-from labkit.live.consumer_labels import prefetch_by_queue, priority_label, window_label
-from labkit.live.dispatch import Dispatch, short_name
-from labkit.live.run_state import RunState
-from labkit.live.scene import Bin, Pool, QueueRow, Scene, Slot, Token, WorkerRow
-from labkit.live.task_locations import TaskLocations, WorkerTasks
-from labkit.live.worker_log import WorkerLog
+from labkit.live.scenes import captions
+from labkit.live.scenes.consumer_labels import prefetch_by_queue, priority_label, window_label
+from labkit.live.scenes.scene import Bin, Pool, QueueRow, Scene, Slot, Token, WorkerRow
+from labkit.live.state.dispatch import Dispatch, short_name
+from labkit.live.state.run_state import RunState
+from labkit.live.state.task_locations import TaskLocations, WorkerTasks
+from labkit.live.state.worker_log import WorkerLog
 from labkit.loads import Load, Sample
 from labkit.results.explanation.intervention_text import EXIT_WORDS
 from labkit.results.explanation.tally import REJECTED, RETRYING

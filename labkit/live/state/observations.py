@@ -7,7 +7,7 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from labkit.ledger import Ledger
-from labkit.live.dispatch import Dispatch
+from labkit.live.state.dispatch import Dispatch
 
 
 class Report(NamedTuple):

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger.task_states import DONE, HANDED_OVER, IN_FLIGHT, LOST, UNKNOWN, UNROUTABLE, WAITING
-from labkit.live.run_state import RunState
-from labkit.live.worker_log import WorkerLog
+from labkit.live.state.run_state import RunState
+from labkit.live.state.worker_log import WorkerLog
 from labkit.results.explanation.tally import Sightings, Tally
 
 FIRST_REPORT_TIMEOUT = 0.7  # seconds for a program to print something about its first message

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from labkit.base.words import MAX_NAMED, called, plural, some
 from labkit.ledger import Outcome
 from labkit.ledger import task_states as states
-from labkit.live.run_state import RunState
-from labkit.live.scene import Totals, WorkerRow
-from labkit.live.task_locations import TaskLocations
+from labkit.live.scenes.scene import Totals, WorkerRow
+from labkit.live.state.run_state import RunState
+from labkit.live.state.task_locations import TaskLocations
 from labkit.results.explanation.ending import REJECTED_WORDS, RETRYING_WORDS, Place, repeat_words
 from labkit.results.explanation.intervention_text import Disturbance, Mishap, lab_did
 from labkit.results.explanation.tally import REJECTED, RETRYING

@@ -9,7 +9,7 @@ from labkit.base.log import logger
 from labkit.errors import LabError, QueueMissingError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger, Outcome
-from labkit.live.observations import observations_of
+from labkit.live.state.observations import observations_of
 
 DELIVERY_TIME = 0.2  # seconds for a message that has left its queue to be recorded as delivered
 

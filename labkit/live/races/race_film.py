@@ -12,12 +12,12 @@ from typing import Any
 
 from labkit.base.words import brief
 from labkit.errors import UsageError
-from labkit.live.dispatch import Workload
-from labkit.live.film import LEAD_IN, LINGER, ticks
-from labkit.live.histories import all_histories
-from labkit.live.lane_picture import LanePicture
-from labkit.live.played_run import PlayedRun
-from labkit.live.scene import Scene
+from labkit.live.races.lane_picture import LanePicture
+from labkit.live.scenes.film import LEAD_IN, LINGER, ticks
+from labkit.live.scenes.histories import all_histories
+from labkit.live.scenes.played_run import PlayedRun
+from labkit.live.scenes.scene import Scene
+from labkit.live.state.dispatch import Workload
 from labkit.results.comparisons.comparison import Result
 from labkit.results.one_run.run import Run
 

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Sequence
 
 from labkit.base.words import called, plural
-from labkit.live.scene import Pool, Scene, Token, WorkerRow
+from labkit.live.scenes.scene import Pool, Scene, Token, WorkerRow
 from labkit.results.phrases import speed_up_note
 
 WIDTH = 80  # characters

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from itertools import count
 
 from labkit.ledger import Delivery, Kind
-from labkit.live.observations import Report
+from labkit.live.state.observations import Report
 
 MAX_FINISHED = 60  # deliveries that are kept for drawing; the others are only counted
 MAX_EXPECTED = 1000  # deliveries that reports are matched with

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from labkit.lab import Lab
 from labkit.ledger import Delivery
-from labkit.live.lab_observer import LabObserver
-from labkit.live.run_state import RunState
+from labkit.live.following.lab_observer import LabObserver
+from labkit.live.state.run_state import RunState
 
 
 class LabFollower:

@@ -10,14 +10,14 @@ from typing import Any
 from labkit.base.log import logger
 from labkit.compare import Lane, Race, RaceObserver
 from labkit.ledger import Ledger
-from labkit.live.dispatch import Dispatch, Workload, has_single_active_consumer, short_name
 from labkit.live.faults import Buttons
-from labkit.live.film import Film
-from labkit.live.lab_follower import LabFollower
-from labkit.live.lane_picture import LanePicture
-from labkit.live.race_film import LaneFilm, finished_race, lane_film, last_lane, race_scene
-from labkit.live.run_state import RunState
-from labkit.live.scene import Scene
+from labkit.live.following.lab_follower import LabFollower
+from labkit.live.races.lane_picture import LanePicture
+from labkit.live.races.race_film import LaneFilm, finished_race, lane_film, last_lane, race_scene
+from labkit.live.scenes.film import Film
+from labkit.live.scenes.scene import Scene
+from labkit.live.state.dispatch import Dispatch, Workload, has_single_active_consumer, short_name
+from labkit.live.state.run_state import RunState
 from labkit.results.one_run.run import Run
 
 MAX_INTERVAL = 0.5  # seconds between two scenes during a run: without new ones the browser stops the clock

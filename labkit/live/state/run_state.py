@@ -13,8 +13,8 @@ from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.interventions import RELEVANT_KINDS, Intervention, interventions
 from labkit.ledger.task_states import IN_FLIGHT, WAITING
-from labkit.live.observations import observations_of
-from labkit.live.worker_log import WorkerLog
+from labkit.live.state.observations import observations_of
+from labkit.live.state.worker_log import WorkerLog
 from labkit.results.explanation.account import account_of
 from labkit.results.explanation.ending import Account
 from labkit.results.explanation.tally import Sightings

@@ -1,0 +1,1 @@
+"""Follow a running lab, and collect what its ledger doesn't have: settings, output, and what survived a restart."""
