@@ -31,16 +31,9 @@ from labkit.tools.diagnosis import (
 )
 from labkit.tools.diagnosis.findings import Problem
 from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
-from labkit.tools.judge import (
-    alarm_trial,
-    deadly_task,
-    fault_trials,
-    hanging_task,
-    stop_trials,
-    task_file,
-    task_log,
-    trial_runner,
-)
+from labkit.tools.judge.messages import task_file
+from labkit.tools.judge.running import task_log, trial_runner
+from labkit.tools.judge.trials import alarm_trial, deadly_task, fault_trials, hanging_task, stop_trials
 from labkit.tools.plan import broker_check, recommendation, strategy_check, stretch, worker_counts
 
 JUDGE = "judge-trials.md"

@@ -162,6 +162,15 @@ SUBFOLDERS = {
     "labkit.live.races": "findings lane_picture race_film race_follower",
     "labkit.live.scenes": "captions consumer_labels film histories picture played_run scene scene_text",
     "labkit.live.state": "dispatch observations run_state task_locations worker_log",
+    "labkit.tools.judge.judged_program": "framework_command frameworks program_arguments",
+    "labkit.tools.judge.message_sources": "app_tasks sender_tasks task_options",
+    "labkit.tools.judge.messages": "recorded_message sample_tasks task_call task_file user_tasks",
+    "labkit.tools.judge.observing": "evidence process_activity unfinished worker_activity working_process",
+    "labkit.tools.judge.running": "advice tapped_program task_log trial_queue trial_runner",
+    "labkit.tools.judge.trials": (
+        "ack_timing alarm_trial alarm_verdict batches blocked_connections deadly_task fault_trials"
+        " hanging_task kill_trial stop_trials task_trials"
+    ),
 }
 
 # Names in a module. The target is another name in that module, "module:name", or "module:" for a whole module.
@@ -268,7 +277,7 @@ NAMES = {
     },
     "labkit.exercises.lesson_14.answers": {"reveal_click": "labkit.compat.lesson_14:reveal_click"},
     "labkit.exercises.shared.harness": {"Trial": "FunctionTrial"},
-    "labkit.tools.judge.task_log": {"REQUEUED": "TAKEN_BACK"},
+    "labkit.tools.judge.running.task_log": {"REQUEUED": "TAKEN_BACK"},
     "labkit.lab": {
         "PATIENCE": "labkit.lab.broker_faults:REMOTE_RESTART_TIMEOUT",
         "limits": "labkit.lab.delivery_limits:",

@@ -12,7 +12,7 @@ from labkit.bench import curves
 from labkit.commands import jupyter_servers
 from labkit.lesson import notebook_paths
 from labkit.tap import names
-from labkit.tools.judge import working_process
+from labkit.tools.judge.observing import working_process
 
 
 @pytest.fixture(params=[SystemError, OSError])

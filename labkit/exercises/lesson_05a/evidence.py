@@ -11,8 +11,8 @@ from labkit.exercises.lesson_05a.specification import QUEUE
 from labkit.exercises.lesson_05a.stand_in_store import BEGUN
 from labkit.exercises.lesson_05a.workbench import PATIENCE, PublishedTask, Workbench
 from labkit.tap import amqp_events
-from labkit.tools.judge.tapped_program import TappedProgram
-from labkit.tools.judge.task_log import TriedTask
+from labkit.tools.judge.running.tapped_program import TappedProgram
+from labkit.tools.judge.running.task_log import TriedTask
 
 MAX_DELIVERIES = 10  # of one task; more than that is a loop
 LOOP_SECONDS = 1.0  # for which a loop may run, so that the learner sees how fast it spins

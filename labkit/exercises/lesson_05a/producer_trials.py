@@ -15,7 +15,7 @@ from labkit.exercises.lesson_05a.workbench import CONNECT_ADVICE, PASSIVE, Publi
 from labkit.exercises.shared.check_lab import restart_broker
 from labkit.management.api_objects import Queue
 from labkit.tap import amqp_events
-from labkit.tools.judge.tapped_program import TappedProgram
+from labkit.tools.judge.running.tapped_program import TappedProgram
 
 ARRIVAL_TIMEOUT = 2.0  # seconds until a published task must be in the queue
 RECOVERY_TIMEOUT = 5.0  # seconds in which a quorum queue elects a leader after a restart

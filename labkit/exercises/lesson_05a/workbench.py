@@ -28,10 +28,10 @@ from labkit.programs.tracebacks import last_traceback
 from labkit.tap import amqp_events
 from labkit.tap.amqp_frames import OTHER_PROTOCOL
 from labkit.tap.trial import publish
-from labkit.tools.judge.program_arguments import WorkerCommand
-from labkit.tools.judge.sample_tasks import SampleTask
-from labkit.tools.judge.tapped_program import TappedProgram
-from labkit.tools.judge.task_log import TaskLog, TriedTask
+from labkit.tools.judge.judged_program.program_arguments import WorkerCommand
+from labkit.tools.judge.messages.sample_tasks import SampleTask
+from labkit.tools.judge.running.tapped_program import TappedProgram
+from labkit.tools.judge.running.task_log import TaskLog, TriedTask
 
 START_TIMEOUT = 15.0  # seconds for Python to start and connect, on a busy computer
 PATIENCE = RETRY_WITHIN + 1.5  # seconds without progress after which a program is stuck

@@ -12,8 +12,8 @@ from labkit.exercises.lesson_05a.specification import MALFORMED, QUEUE
 from labkit.exercises.lesson_05a.stand_in_store import BEGUN, FAILED, SAVED
 from labkit.exercises.lesson_05a.workbench import PublishedTask, Workbench
 from labkit.tap import amqp_events
-from labkit.tools.judge.tapped_program import TappedProgram
-from labkit.tools.judge.task_log import TriedTask
+from labkit.tools.judge.running.tapped_program import TappedProgram
+from labkit.tools.judge.running.task_log import TriedTask
 
 BACKLOG = 5  # tasks, beyond those that the first worker's prefetch limit allows
 MAX_CAPACITY = 64  # tasks that one worker is assumed to be able to process in parallel

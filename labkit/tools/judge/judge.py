@@ -14,12 +14,12 @@ from labkit.base import checks
 from labkit.base.notebook import in_notebook
 from labkit.base.progress import say, waiting
 from labkit.brokers import Broker
-from labkit.tools.judge.framework_command import framework_of, worker_command
+from labkit.tools.judge.judged_program.framework_command import framework_of, worker_command
+from labkit.tools.judge.judged_program.program_arguments import WorkerCommand, program_name, split_command
 from labkit.tools.judge.judgement import Finding, Judgement
-from labkit.tools.judge.program_arguments import WorkerCommand, program_name, split_command
-from labkit.tools.judge.task_options import TaskOptions
-from labkit.tools.judge.trial_queue import KnownQueue, TrialQueue
-from labkit.tools.judge.trial_runner import NotConsumingError, TrialRunner
+from labkit.tools.judge.message_sources.task_options import TaskOptions
+from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
+from labkit.tools.judge.running.trial_runner import NotConsumingError, TrialRunner
 from labkit.tools.judge.trial_schedule import finding, run_trials
 from labkit.tools.judge.trials import DEFAULT_TRIALS, TRIALS, is_allowed
 from labkit.tools.judge.verdicts import not_shown

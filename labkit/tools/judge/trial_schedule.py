@@ -10,14 +10,14 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from labkit.errors import LabError
-from labkit.tools.judge.ack_timing import AckTiming, measure_ack_timing, result_given_timing
-from labkit.tools.judge.evidence import acknowledged_undone, counts, sentence_on_duplicates
 from labkit.tools.judge.judgement import Finding
-from labkit.tools.judge.tapped_program import QUOTATION
-from labkit.tools.judge.task_log import TriedTask
-from labkit.tools.judge.trial_runner import IncompleteEvidenceError, NothingTriedError, TrialRunner
+from labkit.tools.judge.observing.evidence import acknowledged_undone, counts, sentence_on_duplicates
+from labkit.tools.judge.observing.unfinished import DecidedError
+from labkit.tools.judge.running.tapped_program import QUOTATION
+from labkit.tools.judge.running.task_log import TriedTask
+from labkit.tools.judge.running.trial_runner import IncompleteEvidenceError, NothingTriedError, TrialRunner
 from labkit.tools.judge.trials import TIMING, TRIALS
-from labkit.tools.judge.unfinished import DecidedError
+from labkit.tools.judge.trials.ack_timing import AckTiming, measure_ack_timing, result_given_timing
 from labkit.tools.judge.verdicts import TrialResult, Verdict, not_shown
 
 PARALLEL_TRIALS = max(4, 3 * (os.cpu_count() or 1))  # they mostly wait

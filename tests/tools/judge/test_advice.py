@@ -10,8 +10,9 @@ import pytest
 
 from labkit.tap import amqp_events
 from labkit.tap.trial import WireLog
-from labkit.tools.judge import advice, frameworks
-from labkit.tools.judge.advice import advice_text, library_of
+from labkit.tools.judge.judged_program import frameworks
+from labkit.tools.judge.running import advice
+from labkit.tools.judge.running.advice import advice_text, library_of
 
 pytestmark = pytest.mark.quick
 

@@ -13,10 +13,10 @@ from labkit.brokers.faults import can_alarm
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import ResourceAlarmError
 from labkit.judge import TRIALS, Verdict, judge
-from labkit.tools.judge import alarm_trial, failing_work
-from labkit.tools.judge.sample_tasks import TaskSource
-from labkit.tools.judge.trial_queue import KnownQueue, TrialQueue
-from labkit.tools.judge.trials import DEFAULT_TRIALS
+from labkit.tools.judge import failing_work
+from labkit.tools.judge.messages.sample_tasks import TaskSource
+from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
+from labkit.tools.judge.trials import DEFAULT_TRIALS, alarm_trial
 
 PRODUCTION_WORKER = "notebooks/production/worker.py"
 ONLY_CONSUMES = Path(__file__).parent / "workers" / "main_thread.py"

@@ -21,8 +21,8 @@ from labkit.errors import UsageError
 from labkit.judge import Verdict, judge
 from labkit.lab import virtual_host
 from labkit.tap.trial import TrialQueues
-from labkit.tools.judge import trial_queue
-from labkit.tools.judge.task_file import read_tasks
+from labkit.tools.judge.messages.task_file import read_tasks
+from labkit.tools.judge.running import trial_queue
 
 APPS = Path(__file__).parent / "apps"
 MANUAL = Path(__file__).parents[3] / "docs" / "own-system" / "frameworks.md"

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from labkit.errors import UsageError
 from labkit.judge import judge
-from labkit.tools.judge.framework_command import framework_of, worker_command
-from labkit.tools.judge.task_call import TaskCall
+from labkit.tools.judge.judged_program.framework_command import framework_of, worker_command
+from labkit.tools.judge.messages.task_call import TaskCall
 
 
 @pytest.mark.parametrize(

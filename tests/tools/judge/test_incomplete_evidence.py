@@ -6,7 +6,7 @@ import pytest
 
 from labkit.judge import Verdict, judge
 from labkit.tap.traffic_recorder import TrafficRecorder
-from labkit.tools.judge.task_log import TaskLog
+from labkit.tools.judge.running.task_log import TaskLog
 
 WORKER = Path(__file__).parent / "workers" / "main_thread.py"
 OTHER_PROTOCOL = """

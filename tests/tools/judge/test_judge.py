@@ -15,9 +15,11 @@ from labkit.commands import judge_command
 from labkit.commands.cli import main
 from labkit.errors import UsageError
 from labkit.judge import TRIALS, Finding, Judgement, Verdict, judge
-from labkit.tools.judge import ack_timing, fault_trials, trial_runner, trial_schedule
-from labkit.tools.judge.program_arguments import program_name, split_command
-from labkit.tools.judge.tapped_program import TappedProgram, last_message
+from labkit.tools.judge import trial_schedule
+from labkit.tools.judge.judged_program.program_arguments import program_name, split_command
+from labkit.tools.judge.running import trial_runner
+from labkit.tools.judge.running.tapped_program import TappedProgram, last_message
+from labkit.tools.judge.trials import ack_timing, fault_trials
 
 WORKERS = Path(__file__).parent / "workers"
 WORKER = WORKERS / "main_thread.py"

@@ -8,8 +8,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit.errors import UsageError
-from labkit.tools.judge.task_file import read_tasks, write_tasks
-from labkit.tools.judge.user_tasks import UserTask, UserTasks
+from labkit.tools.judge.messages.task_file import read_tasks, write_tasks
+from labkit.tools.judge.messages.user_tasks import UserTask, UserTasks
 
 pytestmark = pytest.mark.quick
 

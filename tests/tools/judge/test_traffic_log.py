@@ -11,10 +11,10 @@ from support.waiting import PATIENCE
 from labkit.errors import UsageError
 from labkit.tap import amqp_events
 from labkit.tap.trial import WireLog
-from labkit.tools.judge.evidence import sentence_on_duplicates
-from labkit.tools.judge.program_arguments import fill_placeholders, split_command
-from labkit.tools.judge.sample_tasks import SampleTask
-from labkit.tools.judge.task_log import TAKEN_BACK, TaskLog
+from labkit.tools.judge.judged_program.program_arguments import fill_placeholders, split_command
+from labkit.tools.judge.messages.sample_tasks import SampleTask
+from labkit.tools.judge.observing.evidence import sentence_on_duplicates
+from labkit.tools.judge.running.task_log import TAKEN_BACK, TaskLog
 
 pytestmark = pytest.mark.quick
 
@@ -174,7 +174,7 @@ def test_a_redelivered_task_is_a_possible_duplicate_unless_the_worker_recognizes
     log, monkeypatch, killed, second_attempt, sentence
 ):
     now = [100.0]
-    monkeypatch.setattr("labkit.tools.judge.task_log.time.perf_counter", lambda: now[0])
+    monkeypatch.setattr("labkit.tools.judge.running.task_log.time.perf_counter", lambda: now[0])
     log.add([SampleTask(b"one", seconds=1.0)])
     listen = log.listener(wire := WireLog())
     listen(1, delivered(b"one"))
@@ -189,7 +189,7 @@ def test_a_redelivered_task_is_a_possible_duplicate_unless_the_worker_recognizes
 @pytest.mark.parametrize("killed", [True, False])
 def test_a_redelivered_task_may_be_done_if_its_first_program_went_on(log, monkeypatch, killed):
     now = [100.0]
-    monkeypatch.setattr("labkit.tools.judge.task_log.time.perf_counter", lambda: now[0])
+    monkeypatch.setattr("labkit.tools.judge.running.task_log.time.perf_counter", lambda: now[0])
     (task,) = log.add([SampleTask(b"one", seconds=1.0)])
     first, second = WireLog(), WireLog()
     log.listener(first)(1, delivered(b"one"))

@@ -16,14 +16,9 @@ from support.releases import code_cells
 from labkit.base.paths import FILES
 from labkit.brokers.faults import can_alarm
 from labkit.judge import TRIALS, Verdict, judge
-from labkit.tools.judge import (
-    deadly_task,
-    hanging_task,
-    kill_trial,
-    task_trials,
-    trial_runner,
-    trial_schedule,
-)
+from labkit.tools.judge import trial_schedule
+from labkit.tools.judge.running import trial_runner
+from labkit.tools.judge.trials import deadly_task, hanging_task, kill_trial, task_trials
 
 pytestmark = pytest.mark.realtime  # the judge compares how long tasks take with when they are acknowledged
 
