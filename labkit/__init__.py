@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from labkit.results import Run
     from labkit.results import tables as tables
     from labkit.tasks import Task
-    from labkit.tools.diagnosis.notebook_view import watch_queue as watch_queue
+    from labkit.tools.diagnosis.output.notebook_view import watch_queue as watch_queue
 else:
     __getattr__ = lazy_attributes(
         __name__,
@@ -53,7 +53,7 @@ else:
             "survival": "labkit.lab.survival:",
             "tables": "labkit.results.tables:",
             "tap": "labkit.tap:",
-            "watch_queue": "labkit.tools.diagnosis.notebook_view:watch_queue",
+            "watch_queue": "labkit.tools.diagnosis.output.notebook_view:watch_queue",
         },
     )
 

@@ -35,7 +35,7 @@ ANYTHING = (
     "bench/browser.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
-    *("compare/saving.py", "compare/studies/study.py", "tools/diagnosis/report_files.py"),  # charts
+    *("compare/saving.py", "compare/studies/study.py", "tools/diagnosis/output/report_files.py"),  # charts
     *(
         "compare/preparation/planning.py",
         "compare/simulation.py",

@@ -21,16 +21,11 @@ from labkit.plan import plan
 from labkit.results.ranking import measures
 from labkit.tasks.reading.attributes import USUAL_NAMES
 from labkit.tasks.reading.column_names import NAMES, Role
-from labkit.tools.diagnosis import (
-    diagnosis,
-    flow_symptoms,
-    loss_symptoms,
-    report_files,
-    setting_symptoms,
-    windows,
-)
-from labkit.tools.diagnosis.findings import Problem
+from labkit.tools.diagnosis.measuring import windows
+from labkit.tools.diagnosis.output import report_files
 from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
+from labkit.tools.diagnosis.symptoms import diagnosis, flow_symptoms, loss_symptoms, setting_symptoms
+from labkit.tools.diagnosis.symptoms.findings import Problem
 from labkit.tools.judge.messages import task_file
 from labkit.tools.judge.running import task_log, trial_runner
 from labkit.tools.judge.trials import alarm_trial, deadly_task, fault_trials, hanging_task, stop_trials

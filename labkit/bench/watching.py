@@ -14,7 +14,7 @@ from labkit.bench.results import Measure, Section
 from labkit.errors import WaitTimeoutError
 from labkit.lab import Lab
 from labkit.management.http_client import Traffic
-from labkit.tools.diagnosis.address import TIMEOUT
+from labkit.tools.diagnosis.api_readers.address import TIMEOUT
 from labkit.tools.diagnosis.sampler import SLOW_INTERVAL, QueueSampler
 
 WORKERS = 200

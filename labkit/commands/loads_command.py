@@ -49,11 +49,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Watch until the time is up or the user presses Ctrl-C. Only with --strict do the findings affect the status."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.tools.diagnosis import report_files
-    from labkit.tools.diagnosis.address import management_api
+    from labkit.tools.diagnosis.api_readers.address import management_api
+    from labkit.tools.diagnosis.output import report_files
+    from labkit.tools.diagnosis.output.screen import LoadsScreen
     from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
     from labkit.tools.diagnosis.sampler import QueueSampler
-    from labkit.tools.diagnosis.screen import LoadsScreen
 
     with blaming_arguments():
         api = management_api(args.url, args.vhost)
@@ -101,7 +101,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _save(sampler: QueueSampler, folder: Path, *, is_quiet: bool) -> None:
     from labkit.base.words import listed
-    from labkit.tools.diagnosis import report_files
+    from labkit.tools.diagnosis.output import report_files
     from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
 
     paths = [*(report_files.save(sampler, folder) if sampler.samples else ()), folder / SAMPLE_FILE]

@@ -3,7 +3,7 @@
 MODULES = {
     "labkit.charts.comparison_loads": "labkit.charts.worker_loads.comparison_totals",
     "labkit.charts.loads_lanes": "labkit.charts.worker_loads.loads_panel",
-    "labkit.charts.watch_chart": "labkit.tools.diagnosis.chart",
+    "labkit.charts.watch_chart": "labkit.tools.diagnosis.output.chart",
     "labkit.checks": "labkit.base.checks",
     "labkit.classroom": "labkit.teaching.classroom",
     "labkit.clients.consumer": "labkit.clients.intake",
@@ -16,7 +16,7 @@ MODULES = {
     "labkit.clients.program_windows": "labkit.programs.program_windows",
     "labkit.clients.reconnecting_client": "labkit.clients.link",
     "labkit.clients.signal_relay": "labkit.programs.signal_relay",
-    "labkit.commands.loads_screen": "labkit.tools.diagnosis.screen",
+    "labkit.commands.loads_screen": "labkit.tools.diagnosis.output.screen",
     "labkit.commands.metrics_findings": "labkit.tools.diagnosis.metrics_findings",
     "labkit.compare.faults": "labkit.lab.fault_schedule",
     "labkit.compare.labs": "labkit.compare.compare",
@@ -75,12 +75,12 @@ MODULES = {
     "labkit.lab.suspicions": "labkit.programs.suspicions",
     "labkit.lab.tracebacks": "labkit.programs.tracebacks",
     "labkit.lazy": "labkit.base.lazy",
-    "labkit.live.queue_view": "labkit.tools.diagnosis.notebook_view",
+    "labkit.live.queue_view": "labkit.tools.diagnosis.output.notebook_view",
     "labkit.loads.watching": "labkit.tools.diagnosis",
     "labkit.location": "labkit.base.location",
     "labkit.log": "labkit.base.log",
     "labkit.machine_load": "labkit.base.machine_load",
-    "labkit.management.queue_reader": "labkit.tools.diagnosis.queue_reader",
+    "labkit.management.queue_reader": "labkit.tools.diagnosis.api_readers.queue_reader",
     "labkit.notebook": "labkit.base.notebook",
     "labkit.playground.worker_pool": "labkit.compare.racing.worker_pool",
     "labkit.results.intervention_text": "labkit.results.explanation.intervention_text",
@@ -170,6 +170,17 @@ SUBFOLDERS = {
     "labkit.tools.judge.trials": (
         "ack_timing alarm_trial alarm_verdict batches blocked_connections deadly_task fault_trials"
         " hanging_task kill_trial stop_trials task_trials"
+    ),
+    "labkit.tools.diagnosis.api_readers": (
+        "access across_queues address channel_reader dead_letters queue_reader reports"
+    ),
+    "labkit.tools.diagnosis.measuring": "balance evidence readings windows",
+    "labkit.tools.diagnosis.output": (
+        "chart joint_loads notebook_view rendering report_files screen sparklines summary"
+    ),
+    "labkit.tools.diagnosis.symptoms": (
+        "causes diagnosis findings flow_symptoms incidents loss_symptoms setting_symptoms uneven_symptoms"
+        " worker_symptoms"
     ),
 }
 
@@ -337,11 +348,11 @@ NAMES = {
     },
     "labkit.tap.fault_steps": {"Struck": "InjectedFault"},
     "labkit.tap.names": {"called": "name_of_command"},
-    "labkit.tools.diagnosis.diagnosis": {"Verdict": "QueueVerdict"},
-    "labkit.tools.diagnosis.evidence": {"Evidence": "QueueEvidence"},
-    "labkit.tools.diagnosis.findings": {"Finding": "QueueFinding"},
+    "labkit.tools.diagnosis.symptoms.diagnosis": {"Verdict": "QueueVerdict"},
+    "labkit.tools.diagnosis.measuring.evidence": {"Evidence": "QueueEvidence"},
+    "labkit.tools.diagnosis.symptoms.findings": {"Finding": "QueueFinding"},
     "labkit.tools.diagnosis.queue_watch": {"QueueSampler": "labkit.tools.diagnosis.sampler:QueueSampler"},
-    "labkit.tools.diagnosis.readings": {"Reading": "QueueReading"},
+    "labkit.tools.diagnosis.measuring.readings": {"Reading": "QueueReading"},
 }
 
 # Attributes and methods of a class. The target can be a dotted path.

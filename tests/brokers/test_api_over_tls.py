@@ -24,7 +24,7 @@ from labkit.errors import AccessRefusedError, ManagementError
 from labkit.lab import Lab
 from labkit.management import Management, Prometheus, http_client
 from labkit.tap import TcpProxy
-from labkit.tools.diagnosis.address import management_api
+from labkit.tools.diagnosis.api_readers.address import management_api
 
 LISTENER = """\
 {plugin}.ssl.ip = 127.0.0.1
@@ -66,7 +66,7 @@ def remote(tls_node, monkeypatch):
     monkeypatch.setenv("LABKIT_CA", str(tls_node.broker.certificates.authority))
     for name in ("LABKIT_MANAGEMENT_URL", "LABKIT_PROMETHEUS_URL", "LABKIT_VHOST"):
         monkeypatch.delenv(name, raising=False)
-    for module in ("labkit.brokers.usual_ports", "labkit.tools.diagnosis.address"):
+    for module in ("labkit.brokers.usual_ports", "labkit.tools.diagnosis.api_readers.address"):
         monkeypatch.setattr(f"{module}.AMQP_PORTS", (5672, tls_node.amqps), raising=False)
     monkeypatch.setattr(usual_ports, "PROMETHEUS_PORT", tls_node.prometheus + 1)
 

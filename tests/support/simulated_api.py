@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 
 from labkit.management import Channel, Connection, Consumer, Queue
 from labkit.management.api_objects import DEFAULT_AGE
+from labkit.tools.diagnosis.api_readers.reports import ConsumingChannel, QueueReport
 from labkit.tools.diagnosis.queue_watch import QueueWatch
-from labkit.tools.diagnosis.reports import ConsumingChannel, QueueReport
 from labkit.tools.diagnosis.sampler import SLOW_INTERVAL
 
 TICK = 0.1  # seconds

@@ -10,13 +10,13 @@ from labkit.base.progress import say, waiting
 from labkit.base.words import some
 from labkit.errors import LabError
 from labkit.management import Management, Queue
-from labkit.tools.diagnosis import rendering
-from labkit.tools.diagnosis.diagnosis import needs_more_time
-from labkit.tools.diagnosis.findings import SHARED_PROBLEMS, QueueFinding
+from labkit.tools.diagnosis.measuring.windows import TREND
+from labkit.tools.diagnosis.output import rendering
+from labkit.tools.diagnosis.output.screen import text_width
 from labkit.tools.diagnosis.queue_watch import QueueWatch
 from labkit.tools.diagnosis.sampler import QueueSampler
-from labkit.tools.diagnosis.screen import text_width
-from labkit.tools.diagnosis.windows import TREND
+from labkit.tools.diagnosis.symptoms.diagnosis import needs_more_time
+from labkit.tools.diagnosis.symptoms.findings import SHARED_PROBLEMS, QueueFinding
 
 MAX_SECONDS = TREND + 2  # for which a suspicious queue is watched
 MAX_PAUSE = 5.0  # seconds between samples

@@ -11,16 +11,23 @@ from labkit.loads.loads import Loads
 from labkit.loads.samples import Depth, QueueSample, Sample
 from labkit.loads.uneven import UnevenLoad
 from labkit.management import Queue
-from labkit.tools.diagnosis.balance import MessageBalance, balance, closing, deliveries, finished, opening
-from labkit.tools.diagnosis.diagnosis import QueueVerdict, diagnose, verdict_without_findings
-from labkit.tools.diagnosis.evidence import QueueEvidence
-from labkit.tools.diagnosis.findings import FindingLog, QueueFinding
-from labkit.tools.diagnosis.incidents import in_hindsight
-from labkit.tools.diagnosis.readings import QueueReading, ReadingHistory, one_line
-from labkit.tools.diagnosis.reports import QueueReport
-from labkit.tools.diagnosis.setting_symptoms import deleted
-from labkit.tools.diagnosis.uneven_symptoms import measure
-from labkit.tools.diagnosis.windows import counted_since
+from labkit.tools.diagnosis.api_readers.reports import QueueReport
+from labkit.tools.diagnosis.measuring.balance import (
+    MessageBalance,
+    balance,
+    closing,
+    deliveries,
+    finished,
+    opening,
+)
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence
+from labkit.tools.diagnosis.measuring.readings import QueueReading, ReadingHistory, one_line
+from labkit.tools.diagnosis.measuring.windows import counted_since
+from labkit.tools.diagnosis.symptoms.diagnosis import QueueVerdict, diagnose, verdict_without_findings
+from labkit.tools.diagnosis.symptoms.findings import FindingLog, QueueFinding
+from labkit.tools.diagnosis.symptoms.incidents import in_hindsight
+from labkit.tools.diagnosis.symptoms.setting_symptoms import deleted
+from labkit.tools.diagnosis.symptoms.uneven_symptoms import measure
 
 # The chart shows the latest samples, up to both of these limits. The CSV file has all of them.
 MAX_SAMPLES = 3600

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from labkit.base.words import csv_text
 from labkit.errors import UsageError
-from labkit.tools.diagnosis.balance import deliveries
-from labkit.tools.diagnosis.readings import QueueReading, WorkerReading
-from labkit.tools.diagnosis.reports import QueueId
+from labkit.tools.diagnosis.api_readers.reports import QueueId
+from labkit.tools.diagnosis.measuring.balance import deliveries
+from labkit.tools.diagnosis.measuring.readings import QueueReading, WorkerReading
 
 SAMPLE_FILE = "samples.csv"
 COLUMNS = (

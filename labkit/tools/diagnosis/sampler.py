@@ -14,10 +14,10 @@ from pathlib import Path
 from labkit.errors import LabError, ManagementError
 from labkit.management import Management, NotFoundError
 from labkit.management.api_objects import FRESH_AGE
-from labkit.tools.diagnosis.queue_reader import QueueReader
+from labkit.tools.diagnosis.api_readers.queue_reader import QueueReader
+from labkit.tools.diagnosis.api_readers.reports import QueueId, QueueReport
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG
 from labkit.tools.diagnosis.queue_watch import DELETED, MAX_SAMPLES, QueueWatch
-from labkit.tools.diagnosis.readings import MAX_LAG
-from labkit.tools.diagnosis.reports import QueueId, QueueReport
 from labkit.tools.diagnosis.sample_file import SampleFile
 
 FAST_INTERVAL = 1.0  # seconds between samples, if the broker's statistics are as fresh as the lab's

@@ -11,9 +11,9 @@ from support.waiting import until
 
 from labkit.management import Queue
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.tools.diagnosis.causes import ADD_DEAD_LETTERS
-from labkit.tools.diagnosis.loss_symptoms import PURGE, SILENT_CYCLE
 from labkit.tools.diagnosis.queue_watch import QueueWatch
+from labkit.tools.diagnosis.symptoms.causes import ADD_DEAD_LETTERS
+from labkit.tools.diagnosis.symptoms.loss_symptoms import PURGE, SILENT_CYCLE
 
 DEAD_LETTERS = {"x-dead-letter-exchange": "failed"}
 

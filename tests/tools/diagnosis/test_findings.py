@@ -10,12 +10,12 @@ import pytest
 from support.simulated_api import TICK, Message, SimulatedSystem, Worker, channel, report
 
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.tools.diagnosis import causes, loss_symptoms
-from labkit.tools.diagnosis.diagnosis import needs_more_time
-from labkit.tools.diagnosis.findings import LESSONS
+from labkit.tools.diagnosis.api_readers.reports import BrokerState
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG
 from labkit.tools.diagnosis.queue_watch import DELETED, QueueWatch
-from labkit.tools.diagnosis.readings import MAX_LAG
-from labkit.tools.diagnosis.reports import BrokerState
+from labkit.tools.diagnosis.symptoms import causes, loss_symptoms
+from labkit.tools.diagnosis.symptoms.diagnosis import needs_more_time
+from labkit.tools.diagnosis.symptoms.findings import LESSONS
 
 seeded = pytest.mark.parametrize("seed", range(int(os.environ.get("LABKIT_TEST_SEEDS", 12))))
 

@@ -20,13 +20,14 @@ from support.several_queues import Queue, Worker, simulate
 
 from labkit.loads.ownership import UNLISTED
 from labkit.loads.series import LoadSeries
-from labkit.tools.diagnosis import causes, rendering, summary
-from labkit.tools.diagnosis.chart import joint_chart, watch_chart
-from labkit.tools.diagnosis.evidence import QueueEvidence
-from labkit.tools.diagnosis.findings import QueueFinding
-from labkit.tools.diagnosis.joint_loads import joint_loads
-from labkit.tools.diagnosis.screen import LoadsScreen
-from labkit.tools.diagnosis.sparklines import with_sparklines
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence
+from labkit.tools.diagnosis.output import rendering, summary
+from labkit.tools.diagnosis.output.chart import joint_chart, watch_chart
+from labkit.tools.diagnosis.output.joint_loads import joint_loads
+from labkit.tools.diagnosis.output.screen import LoadsScreen
+from labkit.tools.diagnosis.output.sparklines import with_sparklines
+from labkit.tools.diagnosis.symptoms import causes
+from labkit.tools.diagnosis.symptoms.findings import QueueFinding
 
 
 @functools.cache

@@ -32,9 +32,10 @@ from support.waiting import FOREVER, until
 
 from labkit import management
 from labkit.loads.series import LoadSeries
-from labkit.tools.diagnosis import causes, summary
-from labkit.tools.diagnosis.address import management_api
+from labkit.tools.diagnosis.api_readers.address import management_api
+from labkit.tools.diagnosis.output import summary
 from labkit.tools.diagnosis.sampler import QueueSampler
+from labkit.tools.diagnosis.symptoms import causes
 
 pytestmark = pytest.mark.own_broker
 

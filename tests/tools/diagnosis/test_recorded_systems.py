@@ -11,9 +11,10 @@ from types import SimpleNamespace
 import pytest
 from support.recorded_api import VERSIONS, recording, replay
 
-from labkit.tools.diagnosis import causes, loss_symptoms, rendering, summary
-from labkit.tools.diagnosis.findings import MAX_CAUSES
-from labkit.tools.diagnosis.reports import QueueId
+from labkit.tools.diagnosis.api_readers.reports import QueueId
+from labkit.tools.diagnosis.output import rendering, summary
+from labkit.tools.diagnosis.symptoms import causes, loss_symptoms
+from labkit.tools.diagnosis.symptoms.findings import MAX_CAUSES
 
 pytestmark = pytest.mark.slow  # the tests share replays that take ten seconds each
 

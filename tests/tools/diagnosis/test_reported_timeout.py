@@ -5,7 +5,7 @@ from support.recorded_api import made_up_broker, replay
 from support.waiting import until
 
 from labkit import management
-from labkit.tools.diagnosis.evidence import QueueEvidence
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence
 from labkit.tools.diagnosis.sampler import QueueSampler
 
 

@@ -13,9 +13,9 @@ from support.recorded_api import RecordedApi, fake_api, made_up_broker
 from support.servers import Server, saying
 
 from labkit.errors import QueueMissingError
-from labkit.tools.diagnosis import summary
-from labkit.tools.diagnosis.address import management_api
-from labkit.tools.diagnosis.channel_reader import name_filters
+from labkit.tools.diagnosis.api_readers.address import management_api
+from labkit.tools.diagnosis.api_readers.channel_reader import name_filters
+from labkit.tools.diagnosis.output import summary
 from labkit.tools.diagnosis.sampler import QueueSampler
 
 TOKEN = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJvcHMifQ.c2VjcmV0"

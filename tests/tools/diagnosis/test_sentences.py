@@ -8,9 +8,9 @@ import pytest
 from support.simulated_api import channel, report
 
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.tools.diagnosis import rendering, summary
+from labkit.tools.diagnosis.api_readers.reports import BrokerState, Holder
+from labkit.tools.diagnosis.output import rendering, summary
 from labkit.tools.diagnosis.queue_watch import DELETED, QueueWatch
-from labkit.tools.diagnosis.reports import BrokerState, Holder
 
 COUNTERS = ("published", "delivered", "acknowledged", "redelivered", "fetched", "automatic")
 SETTINGS = {

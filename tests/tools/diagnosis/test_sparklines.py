@@ -16,10 +16,17 @@ from support.simulated_api import Message, SimulatedSystem, Worker, channel, rep
 from labkit.loads.curve import Step
 from labkit.loads.series import LoadSeries
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.tools.diagnosis import rendering, screen, summary
-from labkit.tools.diagnosis.joint_loads import joint_loads
+from labkit.tools.diagnosis.output import rendering, screen, summary
+from labkit.tools.diagnosis.output.joint_loads import joint_loads
+from labkit.tools.diagnosis.output.sparklines import (
+    ASCII_BARS,
+    BARS,
+    MAX_LENGTH,
+    ZERO,
+    sparkline,
+    with_sparklines,
+)
 from labkit.tools.diagnosis.queue_watch import QueueWatch
-from labkit.tools.diagnosis.sparklines import ASCII_BARS, BARS, MAX_LENGTH, ZERO, sparkline, with_sparklines
 
 
 def holding(name, held, port=1):

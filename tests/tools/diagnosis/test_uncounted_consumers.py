@@ -9,11 +9,11 @@ import pytest
 from support.recorded_api import RecordedApi, made_up_broker
 from support.waiting import until
 
-from labkit.tools.diagnosis import report_files, summary
-from labkit.tools.diagnosis.diagnosis import NOT_COUNTED
-from labkit.tools.diagnosis.queue_reader import MAX_REREADS
-from labkit.tools.diagnosis.readings import HISTORY
+from labkit.tools.diagnosis.api_readers.queue_reader import MAX_REREADS
+from labkit.tools.diagnosis.measuring.readings import HISTORY
+from labkit.tools.diagnosis.output import report_files, summary
 from labkit.tools.diagnosis.sampler import QueueSampler
+from labkit.tools.diagnosis.symptoms.diagnosis import NOT_COUNTED
 
 # As RabbitMQ 4.2.5 lists them.
 AMQP_1_0 = {"consumer_tag": "0", "channel_details": {}}

@@ -10,9 +10,10 @@ import pytest
 from support.recorded_api import recording, replay
 from support.simulated_api import TICK, Message, SimulatedSystem, Worker
 
-from labkit.tools.diagnosis import causes, report_files, summary
-from labkit.tools.diagnosis.chart import watch_chart
-from labkit.tools.diagnosis.uneven_symptoms import SKEWED_ROUTING, SLOW_SHARD
+from labkit.tools.diagnosis.output import report_files, summary
+from labkit.tools.diagnosis.output.chart import watch_chart
+from labkit.tools.diagnosis.symptoms import causes
+from labkit.tools.diagnosis.symptoms.uneven_symptoms import SKEWED_ROUTING, SLOW_SHARD
 
 pytestmark = pytest.mark.slow  # the tests share replays that take several seconds each
 

@@ -21,12 +21,14 @@ from support.simulated_api import channel, report
 import labkit
 from labkit.errors import UsageError
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.tools.diagnosis import notebook_view, queue_watch, readings, rendering, report_files, summary
-from labkit.tools.diagnosis.address import management_api
-from labkit.tools.diagnosis.chart import joint_chart, watch_chart
+from labkit.tools.diagnosis import queue_watch
+from labkit.tools.diagnosis.api_readers.address import management_api
+from labkit.tools.diagnosis.measuring import readings
+from labkit.tools.diagnosis.output import notebook_view, rendering, report_files, summary
+from labkit.tools.diagnosis.output.chart import joint_chart, watch_chart
+from labkit.tools.diagnosis.output.screen import LoadsScreen
 from labkit.tools.diagnosis.queue_watch import QueueWatch
 from labkit.tools.diagnosis.sampler import QueueSampler
-from labkit.tools.diagnosis.screen import LoadsScreen
 
 
 @pytest.fixture(autouse=True)
@@ -170,7 +172,7 @@ def fifty_queues(monkeypatch):
     def sleep(seconds):
         api.sample = next(samples)
 
-    monkeypatch.setattr("labkit.tools.diagnosis.address.management_api", connect)
+    monkeypatch.setattr("labkit.tools.diagnosis.api_readers.address.management_api", connect)
     monkeypatch.setattr("labkit.tools.diagnosis.sampler.time", SimpleNamespace(sleep=sleep))
     monkeypatch.setitem(QueueSampler.__init__.__kwdefaults__, "clock", lambda: api.sample["time"])
     return lambda *options: labkit_here("loads", "--vhost", "fifty_queues", "--seconds", "40", *options)

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from labkit.loads.uneven import family
 from labkit.management import Queue
-from labkit.tools.diagnosis.reports import ConsumingChannel, OverallLoad, QueueId, Sibling
+from labkit.tools.diagnosis.api_readers.reports import ConsumingChannel, OverallLoad, QueueId, Sibling
 
 Queues = Mapping[QueueId, Queue | None]
 Channels = Mapping[QueueId, Sequence[ConsumingChannel]]

@@ -8,12 +8,9 @@ import re
 from collections.abc import Sequence
 
 from labkit.base.words import duration, plural
-from labkit.tools.diagnosis import causes
-from labkit.tools.diagnosis.evidence import QueueEvidence, whole_seconds
-from labkit.tools.diagnosis.findings import Cause, QueueFinding
-from labkit.tools.diagnosis.loss_symptoms import DELAY_NAME, LOOP_SHARE, destination, is_delay_queue
-from labkit.tools.diagnosis.readings import MAX_LAG, QueueReading
-from labkit.tools.diagnosis.windows import (
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence, whole_seconds
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, QueueReading
+from labkit.tools.diagnosis.measuring.windows import (
     SUSTAINED,
     TREND,
     WINDOW,
@@ -28,6 +25,9 @@ from labkit.tools.diagnosis.windows import (
     span_text,
     streak,
 )
+from labkit.tools.diagnosis.symptoms import causes
+from labkit.tools.diagnosis.symptoms.findings import Cause, QueueFinding
+from labkit.tools.diagnosis.symptoms.loss_symptoms import DELAY_NAME, LOOP_SHARE, destination, is_delay_queue
 
 MIN_RETURNED = 5  # messages; fewer failed deliveries than this aren't a loop
 MIN_RISES = 2  # separate reports in which a counter must rise, so that a single event doesn't count

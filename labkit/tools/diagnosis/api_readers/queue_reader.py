@@ -18,11 +18,23 @@ from labkit.base.log import ignoring
 from labkit.errors import AccessRefusedError, ManagementError
 from labkit.management import Consumer, Management, NotFoundError, Queue
 from labkit.management.api_objects import Row, integer_at, string_at
-from labkit.tools.diagnosis import across_queues
-from labkit.tools.diagnosis.access import check_access, listing_path, missing_queue, missing_vhost, rows
-from labkit.tools.diagnosis.channel_reader import COUNTERS, MAX_FILTER_LENGTH, ChannelReader
-from labkit.tools.diagnosis.dead_letters import DeadLetterRoutes
-from labkit.tools.diagnosis.reports import BrokerState, ConsumingChannel, Holder, QueueId, QueueReport
+from labkit.tools.diagnosis.api_readers import across_queues
+from labkit.tools.diagnosis.api_readers.access import (
+    check_access,
+    listing_path,
+    missing_queue,
+    missing_vhost,
+    rows,
+)
+from labkit.tools.diagnosis.api_readers.channel_reader import COUNTERS, MAX_FILTER_LENGTH, ChannelReader
+from labkit.tools.diagnosis.api_readers.dead_letters import DeadLetterRoutes
+from labkit.tools.diagnosis.api_readers.reports import (
+    BrokerState,
+    ConsumingChannel,
+    Holder,
+    QueueId,
+    QueueReport,
+)
 
 CONSUMER_FIELDS = (
     "consumer_tag", "channel_details.name", "ack_required", "prefetch_count", "active", "arguments", "consumer_timeout",

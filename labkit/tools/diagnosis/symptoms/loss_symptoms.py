@@ -7,12 +7,19 @@ import re
 
 from labkit.base.words import duration, plural, some
 from labkit.loads.load import Load
-from labkit.tools.diagnosis.balance import Remainder
-from labkit.tools.diagnosis.causes import ADD_DEAD_LETTERS, KEEP_UP, RING_BUFFER, SOME_RETRIES, Causes, best
-from labkit.tools.diagnosis.evidence import QueueEvidence
-from labkit.tools.diagnosis.findings import Cause, QueueFinding
-from labkit.tools.diagnosis.readings import one_line
-from labkit.tools.diagnosis.windows import acks_text, backlog_change, counted_since
+from labkit.tools.diagnosis.measuring.balance import Remainder
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence
+from labkit.tools.diagnosis.measuring.readings import one_line
+from labkit.tools.diagnosis.measuring.windows import acks_text, backlog_change, counted_since
+from labkit.tools.diagnosis.symptoms.causes import (
+    ADD_DEAD_LETTERS,
+    KEEP_UP,
+    RING_BUFFER,
+    SOME_RETRIES,
+    Causes,
+    best,
+)
+from labkit.tools.diagnosis.symptoms.findings import Cause, QueueFinding
 
 MIN_LOST = 5  # messages for a warning
 LOSS_SHARE = 0.1  # of the deliveries; a few rejections may be messages that really are invalid

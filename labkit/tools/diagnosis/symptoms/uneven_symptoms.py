@@ -14,11 +14,9 @@ from labkit.loads.ownership import UNLISTED
 from labkit.loads.samples import Depth, QueueSample, Sample
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import Surroundings, UnevenLoad, is_numbered, uneven_load
-from labkit.tools.diagnosis import causes
-from labkit.tools.diagnosis.evidence import MIN_BATCH_SIZE, QueueEvidence
-from labkit.tools.diagnosis.findings import Cause, QueueFinding
-from labkit.tools.diagnosis.readings import MAX_LAG, QueueReading, one_line
-from labkit.tools.diagnosis.windows import (
+from labkit.tools.diagnosis.measuring.evidence import MIN_BATCH_SIZE, QueueEvidence
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, QueueReading, one_line
+from labkit.tools.diagnosis.measuring.windows import (
     SUSTAINED,
     climbs,
     has_drained,
@@ -27,6 +25,8 @@ from labkit.tools.diagnosis.windows import (
     span_text,
     throughout,
 )
+from labkit.tools.diagnosis.symptoms import causes
+from labkit.tools.diagnosis.symptoms.findings import Cause, QueueFinding
 
 Explanation = tuple[str, causes.Causes, bool]  # more facts, the causes, and whether messages certainly waited
 

@@ -8,11 +8,9 @@ from typing import Literal, NamedTuple
 
 from labkit.base.words import duration, plural
 from labkit.management.api_objects import DEFAULT_AGE
-from labkit.tools.diagnosis import flow_symptoms, incidents, loss_symptoms, setting_symptoms, worker_symptoms
-from labkit.tools.diagnosis.evidence import QueueEvidence
-from labkit.tools.diagnosis.findings import QueueFinding
-from labkit.tools.diagnosis.readings import MAX_LAG, QueueReading
-from labkit.tools.diagnosis.windows import (
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, QueueReading
+from labkit.tools.diagnosis.measuring.windows import (
     TREND,
     WINDOW,
     backlog,
@@ -21,6 +19,14 @@ from labkit.tools.diagnosis.windows import (
     queue_counts,
     throughout,
 )
+from labkit.tools.diagnosis.symptoms import (
+    flow_symptoms,
+    incidents,
+    loss_symptoms,
+    setting_symptoms,
+    worker_symptoms,
+)
+from labkit.tools.diagnosis.symptoms.findings import QueueFinding
 
 Health = Literal["warning", "unsure", "unchecked", "healthy", "delaying", "idle"]
 

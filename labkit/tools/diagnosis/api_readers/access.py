@@ -13,7 +13,7 @@ from labkit.base.words import some
 from labkit.errors import AccessRefusedError, ManagementError, QueueMissingError, VirtualHostError
 from labkit.management import Management, Overview
 from labkit.management.api_objects import Row, string_at
-from labkit.tools.diagnosis.reports import QueueId
+from labkit.tools.diagnosis.api_readers.reports import QueueId
 
 MONITORING_TAGS = {"monitoring", "administrator"}
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from labkit.base.words import listed, plural
 from labkit.management import Queue
-from labkit.tools.diagnosis import causes
-from labkit.tools.diagnosis.balance import waiting
-from labkit.tools.diagnosis.evidence import QueueEvidence
-from labkit.tools.diagnosis.findings import Cause, QueueFinding
-from labkit.tools.diagnosis.readings import MAX_LAG
-from labkit.tools.diagnosis.windows import TREND, climbs, count_rises
-from labkit.tools.diagnosis.worker_symptoms import with_verb
+from labkit.tools.diagnosis.measuring.balance import waiting
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG
+from labkit.tools.diagnosis.measuring.windows import TREND, climbs, count_rises
+from labkit.tools.diagnosis.symptoms import causes
+from labkit.tools.diagnosis.symptoms.findings import Cause, QueueFinding
+from labkit.tools.diagnosis.symptoms.worker_symptoms import with_verb
 
 MIN_DELETED = 10  # waiting messages; a worker may have finished fewer since the last report
 DOWN_STATES = ("down", "crashed", "stopped", "minority")

@@ -14,7 +14,7 @@ from labkit.base.words import natural, plain
 from labkit.loads.load import Balance, Load, RunningTotal
 from labkit.loads.ownership import UNLISTED
 from labkit.management import Consumer, Queue
-from labkit.tools.diagnosis.reports import (
+from labkit.tools.diagnosis.api_readers.reports import (
     BrokerState,
     ConsumingChannel,
     Holder,

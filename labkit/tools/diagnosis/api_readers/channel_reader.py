@@ -15,7 +15,7 @@ from dataclasses import replace
 
 from labkit.management import Channel, Connection, Consumer, Management
 from labkit.management.api_objects import Row, integer_at, string_at
-from labkit.tools.diagnosis.reports import ConsumingChannel, Holder, QueueId
+from labkit.tools.diagnosis.api_readers.reports import ConsumingChannel, Holder, QueueId
 
 COUNTERS = ",".join(
     f"message_stats.{counter}" for counter in ("publish", "deliver", "deliver_no_ack", "ack", "redeliver")

@@ -12,9 +12,9 @@ from functools import cached_property
 from labkit.base.words import duration
 from labkit.loads.load import Load
 from labkit.management import Consumer
-from labkit.tools.diagnosis.balance import MessageBalance, balance, opening
-from labkit.tools.diagnosis.readings import MAX_LAG, QueueReading, WorkerReading
-from labkit.tools.diagnosis.windows import (
+from labkit.tools.diagnosis.measuring.balance import MessageBalance, balance, opening
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, QueueReading, WorkerReading
+from labkit.tools.diagnosis.measuring.windows import (
     WINDOW,
     backlog,
     count_rises,

@@ -9,10 +9,10 @@ from labkit.base.words import called, plural
 from labkit.charts.drawing.chart import Chart
 from labkit.charts.worker_loads import loads_chart
 from labkit.loads.series import LoadSeries
-from labkit.tools.diagnosis import summary
-from labkit.tools.diagnosis.joint_loads import joint_loads
+from labkit.tools.diagnosis.measuring.readings import one_line
+from labkit.tools.diagnosis.output import summary
+from labkit.tools.diagnosis.output.joint_loads import joint_loads
 from labkit.tools.diagnosis.queue_watch import QueueWatch, clients_of
-from labkit.tools.diagnosis.readings import one_line
 
 
 def watch_chart(watch: QueueWatch) -> Chart:

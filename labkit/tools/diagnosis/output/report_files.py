@@ -13,11 +13,11 @@ from dataclasses import asdict
 from pathlib import Path
 
 from labkit.errors import UsageError
-from labkit.tools.diagnosis import rendering, summary
-from labkit.tools.diagnosis.balance import MessageBalance
-from labkit.tools.diagnosis.findings import QueueFinding
+from labkit.tools.diagnosis.measuring.balance import MessageBalance
+from labkit.tools.diagnosis.output import rendering, summary
 from labkit.tools.diagnosis.queue_watch import QueueWatch
 from labkit.tools.diagnosis.sampler import QueueSampler
+from labkit.tools.diagnosis.symptoms.findings import QueueFinding
 
 REPORT_FILE = "report.html"
 CHART_FILES = ("worker-load.png", "worker-load.svg")
@@ -68,7 +68,7 @@ def save(sampler: QueueSampler, folder: Path) -> list[Path]:
     pictures = []
     if watches and can_draw():
         from labkit.charts.drawing.chart import to_bytes
-        from labkit.tools.diagnosis.chart import joint_chart, watch_chart
+        from labkit.tools.diagnosis.output.chart import joint_chart, watch_chart
 
         charts = [joint_chart(watches)]
         if len(watches) > 1:

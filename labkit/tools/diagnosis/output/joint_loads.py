@@ -10,8 +10,8 @@ from dataclasses import replace
 from labkit.base.words import natural
 from labkit.loads import Load, Loads, Sample, total
 from labkit.loads.samples import Depth, QueueSample
+from labkit.tools.diagnosis.measuring.readings import one_line
 from labkit.tools.diagnosis.queue_watch import QueueWatch, channels_of, clients_of
-from labkit.tools.diagnosis.readings import one_line
 
 
 def joint_loads(watches: Sequence[QueueWatch], seconds: float = math.inf) -> Loads:

@@ -20,8 +20,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from labkit.management import Queue
-from labkit.tools.diagnosis.readings import MAX_LAG, QueueReading
-from labkit.tools.diagnosis.reports import joint_prefetch
+from labkit.tools.diagnosis.api_readers.reports import joint_prefetch
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, QueueReading
 
 MIN_LIKELY = 3  # messages; a smaller remainder can persist by chance
 LIKELY_SHARE = 0.2  # of the margin, for the same reason

@@ -5,11 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labkit.tools.diagnosis import causes, flow_symptoms, loss_symptoms, uneven_symptoms, worker_symptoms
-from labkit.tools.diagnosis.evidence import QueueEvidence
-from labkit.tools.diagnosis.findings import MAX_CAUSES, Problem, QueueFinding
-from labkit.tools.diagnosis.readings import MAX_LAG, QueueReading
-from labkit.tools.diagnosis.windows import SUSTAINED, has_drained, queue_counts, throughout
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, QueueReading
+from labkit.tools.diagnosis.measuring.windows import SUSTAINED, has_drained, queue_counts, throughout
+from labkit.tools.diagnosis.symptoms import (
+    causes,
+    flow_symptoms,
+    loss_symptoms,
+    uneven_symptoms,
+    worker_symptoms,
+)
+from labkit.tools.diagnosis.symptoms.findings import MAX_CAUSES, Problem, QueueFinding
 
 Findings = dict[Problem, QueueFinding]
 

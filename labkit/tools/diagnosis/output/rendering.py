@@ -8,8 +8,8 @@ from collections.abc import Iterable
 
 from labkit.base.words import called, plain
 from labkit.results.table_text import html_table
-from labkit.tools.diagnosis.findings import QueueFinding
-from labkit.tools.diagnosis.summary import Block, Heading, Table
+from labkit.tools.diagnosis.output.summary import Block, Heading, Table
+from labkit.tools.diagnosis.symptoms.findings import QueueFinding
 
 MIN_NAME_LENGTH = 12  # characters
 INDENT = " " * 5

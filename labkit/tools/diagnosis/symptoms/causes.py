@@ -10,10 +10,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from labkit.base.words import MAX_NAMED, duration, natural, plural, some
-from labkit.tools.diagnosis.evidence import QueueEvidence, whole_seconds
-from labkit.tools.diagnosis.findings import MAX_CAUSES, Cause
-from labkit.tools.diagnosis.readings import MAX_LAG, WorkerReading, one_line
-from labkit.tools.diagnosis.windows import climbs, has_drained
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence, whole_seconds
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, WorkerReading, one_line
+from labkit.tools.diagnosis.measuring.windows import climbs, has_drained
+from labkit.tools.diagnosis.symptoms.findings import MAX_CAUSES, Cause
 
 Causes = tuple[Cause, ...]
 

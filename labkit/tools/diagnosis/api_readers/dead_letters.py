@@ -6,7 +6,7 @@ from collections import defaultdict
 
 from labkit.management import Binding, Management, Queue, routing
 from labkit.management.api_objects import Row, string_at, value_at
-from labkit.tools.diagnosis.access import listing_path, rows
+from labkit.tools.diagnosis.api_readers.access import listing_path, rows
 
 
 class DeadLetterRoutes:

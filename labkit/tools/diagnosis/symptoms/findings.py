@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from labkit.tools.diagnosis.evidence import whole_seconds
-from labkit.tools.diagnosis.windows import WINDOW
+from labkit.tools.diagnosis.measuring.evidence import whole_seconds
+from labkit.tools.diagnosis.measuring.windows import WINDOW
 
 Problem = Literal[
     "unavailable",

@@ -9,14 +9,14 @@ from typing import NamedTuple, get_args
 
 from labkit.base.words import called, natural, plural, some
 from labkit.loads.load import Load
-from labkit.tools.diagnosis.balance import MessageBalance
-from labkit.tools.diagnosis.diagnosis import NOT_COUNTED, Health
-from labkit.tools.diagnosis.evidence import QueueEvidence, whole_seconds
-from labkit.tools.diagnosis.findings import SHARED_PROBLEMS, QueueFinding, importance
+from labkit.tools.diagnosis.measuring.balance import MessageBalance
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence, whole_seconds
+from labkit.tools.diagnosis.measuring.readings import WorkerReading, one_line
 from labkit.tools.diagnosis.queue_watch import DELETED, QueueWatch, clients_of
-from labkit.tools.diagnosis.readings import WorkerReading, one_line
 from labkit.tools.diagnosis.sampler import QueueSampler
-from labkit.tools.diagnosis.uneven_symptoms import in_words, is_among_single_active
+from labkit.tools.diagnosis.symptoms.diagnosis import NOT_COUNTED, Health
+from labkit.tools.diagnosis.symptoms.findings import SHARED_PROBLEMS, QueueFinding, importance
+from labkit.tools.diagnosis.symptoms.uneven_symptoms import in_words, is_among_single_active
 
 WORKER_HEADS = ("Worker", "Unacked", "Prefetch", "Delivered", "Acked", "Redelivered")
 QUEUE_HEADS = ("Queue", "State", "Workers", "Ready", "Unacked", "Published", "Acked")

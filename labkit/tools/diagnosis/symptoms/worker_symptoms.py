@@ -11,12 +11,9 @@ import math
 from collections.abc import Sequence
 
 from labkit.base.words import MAX_NAMED, duration, plural, some
-from labkit.tools.diagnosis import causes
-from labkit.tools.diagnosis.evidence import QueueEvidence, whole_seconds
-from labkit.tools.diagnosis.findings import Cause, QueueFinding
-from labkit.tools.diagnosis.flow_symptoms import LONGEST_BATCH, MIN_GROWTH, MIN_RISES, PAUSE_FACTOR
-from labkit.tools.diagnosis.readings import MAX_LAG, QueueReading
-from labkit.tools.diagnosis.windows import (
+from labkit.tools.diagnosis.measuring.evidence import QueueEvidence, whole_seconds
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, QueueReading
+from labkit.tools.diagnosis.measuring.windows import (
     SUSTAINED,
     TREND,
     WINDOW,
@@ -28,6 +25,9 @@ from labkit.tools.diagnosis.windows import (
     streak,
     throughout,
 )
+from labkit.tools.diagnosis.symptoms import causes
+from labkit.tools.diagnosis.symptoms.findings import Cause, QueueFinding
+from labkit.tools.diagnosis.symptoms.flow_symptoms import LONGEST_BATCH, MIN_GROWTH, MIN_RISES, PAUSE_FACTOR
 
 MIN_PILE = 10  # messages that are too many to be explained by a few long tasks
 CONSTANT_SHARE = 0.8  # of the most held messages, which the fewest must reach

@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from labkit.base.words import duration, plural
 from labkit.loads.load import Load, total
-from labkit.tools.diagnosis.balance import deliveries, waiting
-from labkit.tools.diagnosis.readings import MAX_LAG, QueueReading, WorkerReading
+from labkit.tools.diagnosis.measuring.balance import deliveries, waiting
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG, QueueReading, WorkerReading
 
 MIN_READINGS = 3  # in a window
 MIN_STEPS = 6  # reports that show a pace

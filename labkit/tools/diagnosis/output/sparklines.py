@@ -19,12 +19,12 @@ from labkit.loads.loads import Loads
 from labkit.loads.ownership import UNLISTED
 from labkit.loads.rows import worker_row
 from labkit.loads.series import LoadSeries
-from labkit.tools.diagnosis import rendering
-from labkit.tools.diagnosis.evidence import whole_seconds
-from labkit.tools.diagnosis.joint_loads import joint_loads, unique_names
+from labkit.tools.diagnosis.measuring.evidence import whole_seconds
+from labkit.tools.diagnosis.measuring.readings import MAX_LAG
+from labkit.tools.diagnosis.output import rendering
+from labkit.tools.diagnosis.output.joint_loads import joint_loads, unique_names
+from labkit.tools.diagnosis.output.summary import Block, Table
 from labkit.tools.diagnosis.queue_watch import QueueWatch, clients_of
-from labkit.tools.diagnosis.readings import MAX_LAG
-from labkit.tools.diagnosis.summary import Block, Table
 
 BARS = "▁▂▃▄▅▆▇"  # a full block would merge with the row above
 ASCII_BARS = "-=+*#"

@@ -10,10 +10,10 @@ from dataclasses import replace
 
 from labkit.base.log import ignoring
 from labkit.base.progress import CLEAR, LINE_END, UP, say, say_if_possible
-from labkit.tools.diagnosis import rendering, summary
-from labkit.tools.diagnosis.findings import SHARED_PROBLEMS, QueueFinding
+from labkit.tools.diagnosis.output import rendering, summary
+from labkit.tools.diagnosis.output.sparklines import with_sparklines
 from labkit.tools.diagnosis.sampler import QueueSampler
-from labkit.tools.diagnosis.sparklines import with_sparklines
+from labkit.tools.diagnosis.symptoms.findings import SHARED_PROBLEMS, QueueFinding
 
 MIN_WIDTH = 20  # characters
 MAX_WIDTH = 100  # characters of a line of prose

@@ -9,9 +9,9 @@ from labkit.base.log import ignoring
 from labkit.base.notebook import in_notebook, show
 from labkit.errors import UsageError
 from labkit.live.live_loads import LiveLoads
-from labkit.tools.diagnosis import rendering, report_files, summary
-from labkit.tools.diagnosis.address import management_api
-from labkit.tools.diagnosis.chart import watch_chart
+from labkit.tools.diagnosis.api_readers.address import management_api
+from labkit.tools.diagnosis.output import rendering, report_files, summary
+from labkit.tools.diagnosis.output.chart import watch_chart
 from labkit.tools.diagnosis.queue_watch import QueueWatch
 from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
 from labkit.tools.diagnosis.sampler import QueueSampler

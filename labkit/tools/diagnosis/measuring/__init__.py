@@ -1,0 +1,1 @@
+"""Turn a queue's reports into counts over time, and measure what happened, without a broker or a clock."""
