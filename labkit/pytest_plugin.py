@@ -31,7 +31,7 @@ def labkit_broker() -> Iterator[Broker]:
     This is the broker at ``LABKIT_AMQP_URL`` if that variable is set. Otherwise it is the lab's own broker, which is
     downloaded and started if necessary. A broker that the fixture started is stopped at the end of the session.
     """
-    from labkit.commands import arguments
+    from labkit.commands.shared import arguments
     from labkit.setup.consent import in_ci
 
     with arguments.broker_meanwhile(yes=in_ci()) as broker:

@@ -12,8 +12,8 @@ from support.phases import FINISHED, INTERRUPTED, run_phases
 from support.run_settings import SHARE_BROKER
 
 from labkit.base.progress import say
-from labkit.commands import arguments
-from labkit.commands.test_command import selects_tests
+from labkit.commands.checks.test_command import selects_tests
+from labkit.commands.shared import arguments
 from labkit.errors import LabError, UsageError
 from labkit.setup import provide_rabbitmq, system_packages
 

@@ -9,7 +9,8 @@ import pytest
 import run_tests
 from support.terminal import ROOT, variables
 
-from labkit.commands import cli, test_command
+from labkit.commands import cli
+from labkit.commands.checks import test_command
 
 TESTS = """
 import contextlib, socket, subprocess, sys

@@ -14,6 +14,7 @@ import sys
 import textwrap
 from collections.abc import Sequence
 from pathlib import Path
+from types import ModuleType
 
 from labkit import __version__
 from labkit.base.log import ignoring
@@ -22,7 +23,7 @@ from labkit.base.streams import prepare_output
 from labkit.base.typed_commands import as_typed
 from labkit.base.words import plain
 from labkit.commands import help_text
-from labkit.commands.invalid_arguments import InvalidArgumentsError
+from labkit.commands.shared.invalid_arguments import InvalidArgumentsError
 from labkit.errors import LabError, SetupError
 from labkit.setup import course_folder
 
@@ -61,6 +62,16 @@ COMMANDS_BY_READER = {
     },
 }
 COMMANDS = {name: summary for group in COMMANDS_BY_READER.values() for name, summary in group.items()}
+COMMANDS_BY_FOLDER = {
+    "broker": ("broker",),
+    "checks": ("bench", "doctor", "test"),
+    "compare": ("compare", "playground"),
+    "lessons": ("editor", "report", "reset", "shell", "start"),
+    "send_and_worker": ("send", "worker"),
+    "tap": ("tap",),
+    "teaching": ("class", "course", "join", "site"),
+    "tools": ("judge", "loads", "metrics", "plan"),
+}
 HELP_WIDTH = 78  # columns
 EXIT_STATUS = (
     "Unless a command says otherwise, its exit status is 0 if it succeeded, 1 if it failed, 2 if its arguments are"
@@ -92,7 +103,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         _require_packages(args.command)
         if getattr(args, "course", None):
             _use_course(args.course)
-        return importlib.import_module(f"labkit.commands.{args.command}_command").run(args)
+        return _import_command(args.command).run(args)
     except LabError as error:
         message = [f"labkit: {error.what}", *([f"  → {error.do}"] if error.do else [])]
         print(*(plain(as_typed(line)) for line in message), sep="\n", file=sys.stderr)
@@ -139,9 +150,14 @@ def _interrupt(number: int, _frame: object) -> None:
     raise Terminated(number)
 
 
+def _import_command(name: str) -> ModuleType:
+    folder = next(folder for folder, names in COMMANDS_BY_FOLDER.items() if name in names)
+    return importlib.import_module(f"labkit.commands.{folder}.{name}_command")
+
+
 def declare_command(name: str, parser: argparse.ArgumentParser) -> None:
     """Give a parser the description and the arguments of one of the ``COMMANDS``."""
-    module = importlib.import_module(f"labkit.commands.{name}_command")
+    module = _import_command(name)
     parser.description = module.__doc__
     module.add_arguments(parser)
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 import argparse
 from collections.abc import Callable
 
-from labkit.commands import arguments, playground_command, tap_command
+from labkit.commands.compare import playground_command
+from labkit.commands.shared import arguments
+from labkit.commands.tap import tap_command
 from labkit.compat.aliases import replaces
 
 AddArguments = Callable[[argparse.ArgumentParser], None]

@@ -182,6 +182,20 @@ SUBFOLDERS = {
         "causes diagnosis findings flow_symptoms incidents loss_symptoms setting_symptoms uneven_symptoms"
         " worker_symptoms"
     ),
+    "labkit.commands.broker": "broker_command broker_variables temporary_brokers",
+    "labkit.commands.checks": "bench_command doctor_command lesson_check test_command",
+    "labkit.commands.compare": (
+        "compare_command compare_output compare_own_worker compare_settings compare_study fault_option"
+        " long_comparison playground_command reading_options strategy_option"
+    ),
+    "labkit.commands.lessons": (
+        "editor_command jupyter_servers presentation report_command reset_command shell_command start_command"
+    ),
+    "labkit.commands.send_and_worker": "queue_declaration send_command worker_command worker_lines",
+    "labkit.commands.shared": "address_option arguments broker_use interrupts invalid_arguments",
+    "labkit.commands.tap": "tap_command tap_held_tasks tap_table",
+    "labkit.commands.teaching": "class_command course_command join_command site_command",
+    "labkit.commands.tools": "judge_command loads_command metrics_command plan_command plan_notebook",
 }
 
 # Names in a module. The target is another name in that module, "module:name", or "module:" for a whole module.
@@ -510,8 +524,8 @@ ARGUMENTS = {
 # Modules that need more than a new name, each with the module that restores what it has lost.
 EXTENSIONS = {
     "labkit.charts.drawing.chart": "labkit.compat.charts",
-    "labkit.commands.playground_command": "labkit.compat.options",
-    "labkit.commands.tap_command": "labkit.compat.options",
+    "labkit.commands.compare.playground_command": "labkit.compat.options",
+    "labkit.commands.tap.tap_command": "labkit.compat.options",
     "labkit.compare.compare": "labkit.compat.runner",
     "labkit.exercises.on_call": "labkit.compat.on_call",
     "labkit.exercises.lesson_11.shop_effects": "labkit.compat.shop",

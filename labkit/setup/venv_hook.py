@@ -14,7 +14,7 @@ import os
 import sys
 
 VARIABLES = ("AMQP_URL", "MANAGEMENT_URL", "PROMETHEUS_URL")
-LOOKUP_MODULE = "labkit.commands.broker_variables"
+LOOKUP_MODULE = "labkit.commands.broker.broker_variables"
 
 
 class NoBrokerError(KeyError):

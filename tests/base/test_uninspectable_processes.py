@@ -9,7 +9,7 @@ import pytest
 
 from labkit.base import processes
 from labkit.bench import curves
-from labkit.commands import jupyter_servers
+from labkit.commands.lessons import jupyter_servers
 from labkit.lesson import notebook_paths
 from labkit.tap import names
 from labkit.tools.judge.observing import working_process

@@ -19,7 +19,8 @@ from labkit import management
 from labkit.brokers import node_config, usual_ports
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.brokers.remote_broker import RemoteBroker
-from labkit.commands import broker_variables, doctor_command
+from labkit.commands.broker import broker_variables
+from labkit.commands.checks import doctor_command
 from labkit.errors import AccessRefusedError, ManagementError
 from labkit.lab import Lab
 from labkit.management import Management, Prometheus, http_client

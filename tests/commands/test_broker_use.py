@@ -6,7 +6,7 @@ import pytest
 from support.stub_node import stub_node
 from support.terminal import Program, labkit
 
-from labkit.commands import arguments
+from labkit.commands.shared import arguments
 
 # Python handles a signal that arrives just before a sleep only after that sleep, so each one is short.
 COMMAND = """

@@ -13,8 +13,8 @@ from support.command_line import labkit_here
 from support.terminal import labkit
 
 from labkit import compare
-from labkit.commands import arguments
-from labkit.commands.fault_option import parse_faults
+from labkit.commands.compare.fault_option import parse_faults
+from labkit.commands.shared import arguments
 from labkit.compare import SCENARIOS, STRATEGIES, Fault
 from labkit.errors import UsageError, WaitTimeoutError
 from labkit.faults import FAULTS, WORKER_FAULTS

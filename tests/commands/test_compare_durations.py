@@ -4,8 +4,8 @@ import argparse
 
 import pytest
 
-from labkit.commands import compare_command
-from labkit.commands.compare_settings import settings_of
+from labkit.commands.compare import compare_command
+from labkit.commands.compare.compare_settings import settings_of
 
 
 @pytest.mark.parametrize(("options", "costs"), [([], [20, 5]), (["--seconds-per-dot", "0.5"], [4, 1])])

@@ -10,7 +10,7 @@ from support.command_line import labkit_here
 from support.manual import block
 from support.terminal import labkit
 
-from labkit.commands import arguments
+from labkit.commands.shared import arguments
 from labkit.compare import Comparison
 from labkit.compare.support import combinations
 from labkit.errors import UsageError

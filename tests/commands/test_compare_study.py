@@ -6,8 +6,8 @@ import sys
 import pytest
 from support.in_process import labkit
 
-from labkit.commands import arguments
-from labkit.commands.strategy_option import parse_strategies
+from labkit.commands.compare.strategy_option import parse_strategies
+from labkit.commands.shared import arguments
 from labkit.compare import Study
 from labkit.compare.studies import checking, running, study
 

@@ -6,7 +6,7 @@ from itertools import combinations
 import pytest
 from support.simulated_runs import scripted, simulated, workload
 
-from labkit.commands.compare_output import print_plan, print_results, print_saved
+from labkit.commands.compare.compare_output import print_plan, print_results, print_saved
 from labkit.compare import SCENARIOS, Comparison, plan_comparison, simulate
 from labkit.playground.banner import verdict_details
 

@@ -12,7 +12,9 @@ from support.terminal import BARE_PYTHON, labkit
 from labkit import __version__
 from labkit.brokers import remote_broker
 from labkit.brokers.compose_broker import ComposeBroker
-from labkit.commands import broker_command, cli, doctor_command
+from labkit.commands import cli
+from labkit.commands.broker import broker_command
+from labkit.commands.checks import doctor_command
 
 CHECKS = ["labkit", "Python", "environment", "packages", "Docker", "RabbitMQ", "broker", "management_API"]
 CHECKS += ["ports", "kernel", "disk", "memory"]

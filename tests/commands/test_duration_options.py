@@ -6,8 +6,9 @@ import re
 import pytest
 
 from labkit import Strategy
-from labkit.commands import judge_command, loads_command, metrics_command, worker_command
-from labkit.commands.fault_option import parse_faults, parse_latency
+from labkit.commands.compare.fault_option import parse_faults, parse_latency
+from labkit.commands.send_and_worker import worker_command
+from labkit.commands.tools import judge_command, loads_command, metrics_command
 from labkit.errors import UsageError
 from labkit.playground.form import FaultRow
 from labkit.tools.plan.target import Target

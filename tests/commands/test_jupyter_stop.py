@@ -7,7 +7,7 @@ import sys
 import pytest
 from support.servers import without_proxy
 
-from labkit.commands import jupyter_servers
+from labkit.commands.lessons import jupyter_servers
 
 
 @pytest.fixture(autouse=True)

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import nbformat
 import pytest
 
-from labkit.commands import lesson_check
+from labkit.commands.checks import lesson_check
 from labkit.lesson.handout import ExecutedNotebook
 
 

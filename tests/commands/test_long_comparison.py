@@ -8,7 +8,8 @@ from types import SimpleNamespace
 import pytest
 from support.command_line import labkit_here
 
-from labkit.commands import arguments, compare_command
+from labkit.commands.compare import compare_command
+from labkit.commands.shared import arguments
 from labkit.compare.preparation import rough_plan
 from labkit.errors import UsageError
 from labkit.results.one_run.run import Run

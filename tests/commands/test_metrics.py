@@ -9,7 +9,8 @@ from support.terminal import labkit
 from support.waiting import until
 
 from labkit import tasks
-from labkit.commands import arguments, cli
+from labkit.commands import cli
+from labkit.commands.shared import arguments
 from labkit.lab import Lab
 from labkit.tools.diagnosis import metrics, metrics_findings
 

@@ -21,7 +21,7 @@ from support.terminal import ROOT, variables
 from support.waiting import PATIENCE, until
 from tornado import websocket
 
-from labkit.commands import jupyter_servers, shell_command
+from labkit.commands.lessons import jupyter_servers, shell_command
 from labkit.setup import lesson_copies
 
 # A learner's program, which prints the folder of its Python, its working directory, the port of its broker, and where

@@ -18,8 +18,9 @@ from support.terminal import Program
 from support.waiting import PATIENCE, until
 
 from labkit.base import processes
-from labkit.commands import cli, start_command
-from labkit.commands import jupyter_servers as servers_of_ours
+from labkit.commands import cli
+from labkit.commands.lessons import jupyter_servers as servers_of_ours
+from labkit.commands.lessons import start_command
 from labkit.setup.jupyter_settings import FIRST_PAGE
 
 YARN_SETTINGS = "config --json"  # the arguments with which JupyterLab asks Yarn
@@ -123,7 +124,7 @@ def test_the_address_is_printed_and_opened_only_after_the_broker_has_started(tmp
     broker = Mock(start=start_broker, running=lambda: False, can_restart=False, password_file=None)
     monkeypatch.setattr(start_command.arguments, "ensure_environment", ensure_environment)
     monkeypatch.setattr(start_command.arguments, "find_broker", lambda yes: broker)
-    monkeypatch.setattr("labkit.commands.broker_use.register", lambda broker: False)
+    monkeypatch.setattr("labkit.commands.shared.broker_use.register", lambda broker: False)
     monkeypatch.setattr(start_command, "Copies", Mock())
     monkeypatch.setattr(servers_of_ours, "HOME", tmp_path)
     monkeypatch.setattr(servers_of_ours, "RUNTIME", tmp_path / "runtime")

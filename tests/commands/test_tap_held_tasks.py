@@ -6,9 +6,9 @@ import pika
 import pytest
 from support.waiting import until
 
-from labkit.commands import tap_held_tasks
-from labkit.commands.tap_held_tasks import HINT, HeldReminders, delayed_sentence, held_sentence
-from labkit.commands.tap_table import TapTable
+from labkit.commands.tap import tap_held_tasks
+from labkit.commands.tap.tap_held_tasks import HINT, HeldReminders, delayed_sentence, held_sentence
+from labkit.commands.tap.tap_table import TapTable
 from labkit.tap import TappedConnection
 
 

@@ -18,7 +18,7 @@ from support.terminal import Program
 from support.waiting import until
 
 from labkit import management
-from labkit.commands import queue_declaration, worker_lines
+from labkit.commands.send_and_worker import queue_declaration, worker_lines
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from support.in_process import labkit
 from support.terminal import Program
 
 from labkit import brokers
-from labkit.commands import queue_declaration
+from labkit.commands.send_and_worker import queue_declaration
 
 CONNECT = """import sys, time, pika
 url, queue, kind, *words = sys.argv[1:]

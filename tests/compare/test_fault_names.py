@@ -8,7 +8,7 @@ import pytest
 from support.releases import ROOT
 from support.simulated_runs import fault, scripted, workload
 
-from labkit.commands.fault_option import parse_faults
+from labkit.commands.compare.fault_option import parse_faults
 from labkit.compare import Fault
 from labkit.compare.fault_injection import fault_targets
 from labkit.compare.racing.worker_pool import fault_refusal

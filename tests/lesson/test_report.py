@@ -115,7 +115,7 @@ def test_without_a_browser_the_pages_are_saved_and_nothing_is_installed(
     monkeypatch.setenv("PATH", fake(tmp_path, "apt-get", "sudo"))
     monkeypatch.setenv("CI", "true")
     monkeypatch.setattr("sys.stdin", io.StringIO())
-    monkeypatch.setattr("labkit.commands.report_command.hub_user", lambda: hub_user)
+    monkeypatch.setattr("labkit.commands.lessons.report_command.hub_user", lambda: hub_user)
     monkeypatch.setattr("labkit.setup.system_packages.browser", lambda: None)
     assert labkit_here("report", str(saved_copy), "--to", str(tmp_path), "--pdf", *flags) == 1
     assert (tmp_path / "mine.html").exists() and (tmp_path / "index.html").exists()

@@ -30,7 +30,7 @@ from support.kernels import core
 from support.servers import without_proxy
 from support.waiting import until
 
-from labkit.commands import jupyter_servers
+from labkit.commands.lessons import jupyter_servers
 from labkit.setup import bootstrap
 
 ORIGINALS = "lab/tree/notebooks/00_start_here.ipynb"  # a copy in mine/ may be older, or changed by a learner

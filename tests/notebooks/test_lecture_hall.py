@@ -15,7 +15,7 @@ from support.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
 from support.kernels import problems
 from support.waiting import until
 
-from labkit.commands import jupyter_servers, presentation
+from labkit.commands.lessons import jupyter_servers, presentation
 
 pytestmark = pytest.mark.timeout(600)
 

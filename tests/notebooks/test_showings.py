@@ -12,7 +12,7 @@ from support.any_jupyter import PANEL, notebook_in, visit
 from support.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
 from support.waiting import until
 
-from labkit.commands import jupyter_servers, presentation
+from labkit.commands.lessons import jupyter_servers, presentation
 from labkit.setup import bootstrap, python_packages
 from labkit.teaching.classroom.voting.server import voting_server
 

@@ -15,7 +15,7 @@ from support.lecture import SLIDE_PROBLEMS, quick_lecture
 from support.lessons import FOLDER
 from support.waiting import until
 
-from labkit.commands import jupyter_servers, presentation
+from labkit.commands.lessons import jupyter_servers, presentation
 from labkit.setup.jupyter_settings import lesson_page
 
 pytestmark = pytest.mark.timeout(600)

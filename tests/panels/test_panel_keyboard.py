@@ -9,7 +9,7 @@ from conftest import opened_page
 from playwright.sync_api import expect
 from support.browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
 
-from labkit.commands import jupyter_servers, presentation
+from labkit.commands.lessons import jupyter_servers, presentation
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -20,8 +20,8 @@ from support.waiting import until
 
 from labkit import management, tasks
 from labkit.bench import hands_on
-from labkit.commands import jupyter_servers
-from labkit.commands import playground_command as command
+from labkit.commands.compare import playground_command as command
+from labkit.commands.lessons import jupyter_servers
 from labkit.compare import SCENARIOS, Strategy
 from labkit.compare.fault_injection.lane_faults import LaneInjector
 from labkit.errors import SavedRunError, UsageError

@@ -4,7 +4,7 @@ import pika
 import pytest
 
 from labkit import charts, live
-from labkit.commands.tap_table import TapTable
+from labkit.commands.tap.tap_table import TapTable
 from labkit.ledger import Kind, Ledger
 from labkit.results import tables
 from labkit.results.one_run.run import Run

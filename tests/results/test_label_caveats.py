@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from support.simulated_runs import took
 
 from labkit import Strategy, charts
-from labkit.commands.compare_output import print_results
+from labkit.commands.compare.compare_output import print_results
 from labkit.compare import save, simulate
 from labkit.results import Comparison, Result, Run
 

@@ -7,7 +7,7 @@ from support.stub_node import stub_node
 
 from labkit.brokers import node_config
 from labkit.brokers.ports import ports_at
-from labkit.commands import arguments, broker_use
+from labkit.commands.shared import arguments, broker_use
 from labkit.errors import SetupError
 from labkit.teaching.classroom.results import Results
 from labkit.teaching.classroom.roster import Roster

@@ -10,7 +10,7 @@ from support.terminal import ROOT, labkit
 
 from labkit import brokers
 from labkit.brokers.private_broker import PrivateBroker
-from labkit.commands import shell_command
+from labkit.commands.lessons import shell_command
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="JupyterHub doesn't run on Windows.")
 

@@ -8,7 +8,7 @@ from support.checkouts import called, fake
 from support.fake_machine import downloaded, empty_machine, installed, node_with_data
 
 from labkit import Lab
-from labkit.commands import arguments
+from labkit.commands.shared import arguments
 from labkit.errors import BrokerNotInstalledError, SetupError
 from labkit.lab import notebook_setup
 from labkit.setup import conda_forge, debian, node_version

@@ -12,7 +12,9 @@ from support.checkouts import called, fake
 from labkit import brokers
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.private_broker import PrivateBroker
-from labkit.commands import arguments, cli, test_command
+from labkit.commands import cli
+from labkit.commands.checks import test_command
+from labkit.commands.shared import arguments
 from labkit.errors import SetupError
 from labkit.setup import bootstrap, conda_forge, python_packages, system_packages
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import nbformat
 
-from labkit.commands import jupyter_servers
+from labkit.commands.lessons import jupyter_servers
 from labkit.setup import bootstrap
 
 READY = 120_000  # milliseconds until JupyterLab shows a notebook with its kernel, on a busy machine

@@ -11,7 +11,8 @@ from contextlib import redirect_stderr, redirect_stdout
 from types import SimpleNamespace
 from unittest import mock
 
-from labkit.commands import cli, worker_command, worker_lines
+from labkit.commands import cli
+from labkit.commands.send_and_worker import worker_command, worker_lines
 from support.waiting import PATIENCE
 
 

@@ -12,7 +12,7 @@ from nbclient import NotebookClient
 from nbclient.util import run_sync
 
 from labkit.base.machine_load import TOO_BUSY
-from labkit.commands.lesson_check import without_deeper
+from labkit.commands.checks.lesson_check import without_deeper
 from labkit.lesson.lesson_file import HEADING
 from support import undecided
 from support.waiting import until

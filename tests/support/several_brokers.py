@@ -12,7 +12,7 @@ from tabulate import tabulate
 from labkit import brokers
 from labkit.base.paths import state_path
 from labkit.base.progress import say
-from labkit.commands import arguments
+from labkit.commands.shared import arguments
 from labkit.errors import LabError, SetupError
 from labkit.setup.consent import user_agrees
 from labkit.setup.docker_cli import engine_answers, has_image

@@ -8,7 +8,7 @@ from support.waiting import until
 
 from labkit import charts, management
 from labkit.brokers.faults import short_ack_timeout
-from labkit.commands.tap_table import TapTable
+from labkit.commands.tap.tap_table import TapTable
 from labkit.ledger import Outcome
 from labkit.results.one_run.task_history import task_history
 

@@ -11,7 +11,7 @@ from support.terminal import Program
 from support.waiting import until
 
 from labkit import charts
-from labkit.commands.tap_table import TapTable
+from labkit.commands.tap.tap_table import TapTable
 from labkit.ledger import Kind, Ledger
 from labkit.results.one_run.run import Run
 from labkit.tap import Tap

@@ -23,7 +23,9 @@ from support.servers import Server, free_port, saying
 from support.terminal import Program
 from test_class import CLASS, JOINED, STARTED, run_as
 
-from labkit.commands import address_option, class_command, start_command
+from labkit.commands.lessons import start_command
+from labkit.commands.shared import address_option
+from labkit.commands.teaching import class_command
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import COURSE_VARIABLE

@@ -9,7 +9,7 @@ import pytest
 from support.class_course import use_course
 from support.command_line import labkit_here
 
-from labkit.commands import class_command
+from labkit.commands.teaching import class_command
 from labkit.teaching.classroom.results import Results
 from labkit.teaching.classroom.roster import Roster
 

@@ -7,7 +7,7 @@ from support.command_line import labkit_here
 from support.servers import Server, free_port, saying
 
 from labkit.base.ports import port_free
-from labkit.commands import start_command
+from labkit.commands.lessons import start_command
 from labkit.errors import AccessRefusedError, SetupError
 from labkit.lesson import votes
 from labkit.teaching.classroom import join_class, tls_proxy

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from support.waiting import PATIENCE
 
-from labkit.commands import class_command
+from labkit.commands.teaching import class_command
 from labkit.errors import SetupError
 from labkit.setup.course_folder import COURSE_VARIABLE, NOTEBOOKS
 from labkit.setup.lesson_copies import FIRST, ORIGINALS

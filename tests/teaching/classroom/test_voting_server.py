@@ -22,7 +22,8 @@ from tornado.testing import bind_unused_port
 
 from labkit.base.open_files import raise_file_limit
 from labkit.bench.voting import QUESTION, Hall
-from labkit.commands import address_option, arguments, presentation, start_command
+from labkit.commands.lessons import presentation, start_command
+from labkit.commands.shared import address_option, arguments
 from labkit.teaching.classroom import tls_proxy
 from labkit.teaching.classroom.voting import phone_site
 from labkit.teaching.classroom.voting.room import Room

@@ -11,7 +11,7 @@ from support.command_line import labkit_here
 from support.courses import course_in_use, edit
 from support.terminal import labkit
 
-from labkit.commands.start_command import inspect_course
+from labkit.commands.lessons.start_command import inspect_course
 from labkit.errors import UsageError
 from labkit.setup import course_folder
 from labkit.setup.jupyter_settings import lesson_page

@@ -11,8 +11,8 @@ from support.threads import new_threads
 
 from labkit import brokers, management
 from labkit.brokers.remote_broker import RemoteBroker
-from labkit.commands import judge_command
 from labkit.commands.cli import main
+from labkit.commands.tools import judge_command
 from labkit.errors import UsageError
 from labkit.judge import TRIALS, Finding, Judgement, Verdict, judge
 from labkit.tools.judge import trial_schedule

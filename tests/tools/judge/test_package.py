@@ -12,7 +12,7 @@ CODE = f"""
 import sys
 allowed = {{*"{JUDGES} certifi charset_normalizer idna".split()}}
 allowed.update(sys.modules)  # what the environment loads when Python starts
-import labkit.judge, labkit.commands.judge_command
+import labkit.judge, labkit.commands.tools.judge_command
 found = {{name.partition(".")[0] for name, module in sys.modules.items()
          if "site-packages" in (getattr(module, "__file__", None) or "")}}
 assert found <= allowed, found - allowed

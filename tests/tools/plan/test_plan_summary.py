@@ -9,7 +9,7 @@ import pytest
 from labkit import charts, tasks
 from labkit.base.words import duration, prefetch_limit
 from labkit.commands import cli
-from labkit.commands.plan_command import CHECK_LINES, SCREEN_LINES
+from labkit.commands.tools.plan_command import CHECK_LINES, SCREEN_LINES
 from labkit.plan import plan
 from labkit.tools.plan.summary import summary
 
@@ -42,7 +42,8 @@ def rows(seed, period):
 def test_the_output_and_the_check_fit_on_a_screen(tmp_path, monkeypatch, capsys, options, period):
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.setattr(
-        "labkit.commands.plan_command._check_on_broker", lambda *_, **__: print("\n" * (CHECK_LINES - 1))
+        "labkit.commands.tools.plan_command._check_on_broker",
+        lambda *_, **__: print("\n" * (CHECK_LINES - 1)),
     )
     path = tmp_path / "jobs.csv"
     lines = [",".join(map(str, row.values())) for row in rows(period, period)]

@@ -4,7 +4,7 @@ import { recall, remember } from "./slide_memory.js";
 
 const NOTICE_TIME = 15_000; // milliseconds
 
-// labkit/commands/presentation.py sets this while a teacher edits a course.
+// labkit/commands/lessons/presentation.py sets this while a teacher edits a course.
 const editsLast = JSON.parse(document.getElementById("jupyter-config-data").textContent).labkitEditsLast;
 const editsByPanel = new WeakMap();
 

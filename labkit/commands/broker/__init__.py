@@ -1,0 +1,1 @@
+"""Control the lab's RabbitMQ: ``labkit broker``, its address for other programs, and temporary brokers."""

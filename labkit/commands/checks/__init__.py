@@ -1,0 +1,1 @@
+"""Check this machine and the lab itself: ``doctor``, ``test`` and ``bench``."""

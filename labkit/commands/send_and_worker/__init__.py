@@ -1,0 +1,1 @@
+"""The two terminals of the classic tutorial: ``labkit send`` and ``labkit worker``."""

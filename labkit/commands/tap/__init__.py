@@ -1,0 +1,1 @@
+"""``labkit tap``, and the table of connections that it shows."""

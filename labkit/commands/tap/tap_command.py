@@ -1,0 +1,245 @@
+"""Watch any AMQP program through a proxy, without changing its code.
+
+Point your programs at the address that this command prints. Press Ctrl-C to
+save the run and its timeline.
+
+To inject a fault while the tap is running, type one of these lines. NAME is
+the name of a connection; without it, the fault applies to all connections.
+
+  cut NAME              reset the connection
+  disconnect NAME       close the connection without an AMQP close
+  silence NAME          hold back all traffic in both directions
+  release NAME          end the silence
+  delay SECONDS NAME    add latency in each direction (0 removes it)
+  limit BYTES NAME      limit the bytes per second (none removes the limit)
+  swallow_ack NAME      drop the next ack, then cut the connection
+  swallow_confirm NAME  drop the next confirm, then cut the connection
+  close_channel NAME    make RabbitMQ close the consumer's channels
+
+See docs/own-system/tap.md.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import os
+import queue
+import sys
+import threading
+import time
+from collections.abc import Mapping
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import state_directory
+from labkit.base.progress import say, say_if_possible
+from labkit.base.streams import input_lines
+from labkit.commands.shared import arguments
+from labkit.commands.shared.interrupts import deferred_interrupts
+from labkit.errors import LabError, PortTakenError, UsageError
+from labkit.setup import bootstrap
+from labkit.tasks.typed_durations import parse_duration
+
+if TYPE_CHECKING:
+    import pika
+
+    from labkit.brokers import Broker
+    from labkit.commands.tap.tap_table import TapTable
+    from labkit.ledger import Ledger
+    from labkit.tap import Tap
+
+RUNS = "runs"  # the folder in .labkit/
+REFRESH_INTERVAL = 0.25  # seconds
+HIDDEN_PASSWORD = "***"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """Declare the arguments of ``labkit tap``."""
+    parser.formatter_class = argparse.RawDescriptionHelpFormatter
+    port = "the port to listen on; use 5672 for programs that hard-code the default port (default: any free port)"
+    arguments.add_option(parser, "--port P", port, arguments.port, 0)
+    queue = (
+        "count only this queue's messages as tasks. Use a name or a pattern such as 'jobs.*', and repeat the"
+        " option to add more. By default, all queues count except those that are private to one client; use '*' to"
+        " include private queues too"
+    )
+    arguments.add_option(parser, "--queue Q", queue, arguments.name, [], action="append")
+    concurrency = (
+        "how many tasks each program processes in parallel (default: unknown, unless its prefetch count is 1)"
+    )
+    arguments.add_option(parser, "--concurrency N", concurrency, arguments.positive)
+    save = f"where to save the run; the chart is saved next to it (default: a new file in .labkit/{RUNS}/)"
+    arguments.add_option(parser, "--save FILE", save, Path)
+    arguments.add_url(parser)
+
+
+def run(args: argparse.Namespace) -> int:
+    """Watch until Ctrl-C, and save the run."""
+    bootstrap.ensure_environment(args.argv)
+    from labkit.brokers import connect
+    from labkit.commands.tap.tap_table import TapTable
+    from labkit.lab.open_taps import port_taken
+    from labkit.ledger import Ledger
+    from labkit.management.topology import Topology
+    from labkit.tap import Tap
+
+    path = _checked_path(args.save)  # an error is better before a long run than after it
+    broker = arguments.running_broker(args.url)
+    parameters = broker.parameters("labkit tap")
+    connect(parameters).close()  # raises if the broker is down
+    # The table reports the tap's problems. Without a handler, Python would also print them as log warnings.
+    logger.addHandler(logging.NullHandler())
+    ledger = Ledger()
+    try:
+        tap = Tap(
+            parameters,
+            ledger,
+            port=args.port,
+            concurrency=args.concurrency,
+            queues=args.queue,
+            topology=partial(Topology.of, broker),
+        )
+    except PortTakenError as error:
+        raise port_taken(args.port, broker) from error
+    with tap:
+        table = TapTable(tap)
+        with ignoring(KeyboardInterrupt, OSError):  # OSError: the terminal was closed
+            say(f" [*] Watching programs that connect to {address(tap.parameters)} (press Ctrl-C to stop)")
+            if HIDDEN_PASSWORD in address(tap.parameters):
+                where = (
+                    f"the one in {broker.password_file}"
+                    if broker.password_file
+                    else "the one in LABKIT_AMQP_URL"
+                )
+                say(f"     Replace {HIDDEN_PASSWORD} with the password for {broker.address()} ({where})")
+            lines = _read_typed_lines()
+            while True:
+                _run_typed_commands(tap, lines, table)
+                with deferred_interrupts():  # reading the ledger also stores its latest events
+                    table.show()
+                time.sleep(REFRESH_INTERVAL)
+        with ignoring(KeyboardInterrupt, OSError):
+            tap.find_missing()
+            with deferred_interrupts():
+                table.show()
+    return _save(ledger, broker, path, tap.left_out)
+
+
+def address(parameters: pika.ConnectionParameters) -> str:
+    """Return the tap's address with the password hidden, unless it is guest's public one."""
+    from urllib.parse import quote
+
+    text = str(parameters)
+    login: Any = parameters.credentials
+    if (login.username, login.password) == ("guest", "guest"):
+        return text
+    return text.replace(f":{quote(login.password, safe='')}@", f":{HIDDEN_PASSWORD}@", 1)
+
+
+def _read_typed_lines() -> queue.SimpleQueue[str]:
+    """Return a queue of the lines that are typed; in the background none are read, as that would stop the program."""
+    lines: queue.SimpleQueue[str] = queue.SimpleQueue()
+    if sys.stdin is None:
+        return lines
+    if sys.platform != "win32":
+        with ignoring(OSError, ValueError):
+            if sys.stdin.isatty() and os.tcgetpgrp(sys.stdin.fileno()) != os.getpgrp():
+                return lines
+
+    def read() -> None:
+        for line in input_lines():
+            lines.put(line.strip())
+
+    threading.Thread(target=read, daemon=True).start()
+    return lines
+
+
+def _run_typed_commands(tap: Tap, lines: queue.SimpleQueue[str], table: TapTable) -> None:
+    """Strike the faults that were typed since the last call."""
+    while not lines.empty():
+        line = lines.get()
+        table.interrupt()
+        if line:
+            try:
+                say(f" [!] {strike(tap, line)}")
+            except LabError as error:
+                say(f" [!] {error.what} {error.do}")
+
+
+def strike(tap: Tap, line: str) -> str:
+    """Strike the fault in a line such as "delay 0.1 worker.py", and return what it struck; UsageError for others."""
+    from labkit.base.words import plural
+    from labkit.faults import find_fault
+    from labkit.tap.fault_steps import FAULTS
+
+    fault, *words = line.split()
+    if (kind := find_fault(fault)) is not None:
+        fault = kind.name
+    if fault not in FAULTS or len(words) < FAULTS[fault]:
+        raise UsageError(
+            f"Expected a fault, got {line!r}.",
+            do=f"The faults are {', '.join(FAULTS)}. 'delay' takes a duration, and 'limit' takes a number"
+            " of bytes per second.",
+        )
+    values = [_fault_value(fault, word) for word in words[: FAULTS[fault]]]
+    name = " ".join(words[FAULTS[fault] :]) or None
+    return f"Applied {fault} to {plural(getattr(tap, fault)(*values, name), 'connection')}"
+
+
+def _fault_value(fault: str, word: str) -> float | None:
+    if word == "none":
+        return None
+    if fault == "delay":
+        return parse_duration(word, "The delay")
+    try:
+        return float(word)
+    except ValueError as error:
+        raise UsageError(
+            f"Expected a number, got {word!r}.", do="For example, type 'limit 100000'."
+        ) from error
+
+
+def _checked_path(save: Path | None) -> Path:
+    """Return the file for the run; UsageError if it cannot be written."""
+    path = save or state_directory() / RUNS / f"tap-{datetime.now():%Y-%m-%d-%H%M%S}.jsonl"
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        if path.suffix.lower() == ".png":
+            raise FileExistsError(0, "that file name is reserved for the chart")
+        if path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK):
+            raise PermissionError(0, "it isn't a writable file")
+    except OSError as error:
+        raise UsageError(
+            f"Can't save the run to {path}: {error.strerror}.", do="Choose a different file."
+        ) from error
+    return path
+
+
+def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str]) -> int:
+    """Save the run, then draw its chart; return the exit status, which is 1 if the record is incomplete."""
+    from labkit.base.words import some
+    from labkit.results.one_run.run import Run, warning
+
+    if ledger.gaps and not len(ledger):
+        say_if_possible(f" [!] No run was saved. {warning(ledger.counts())}")
+        return 1
+    if not len(ledger):
+        where = f", except in ignored queues ({some(list(left_out), 5)})" if left_out else ""
+        say_if_possible(f" [*] Nothing was published or consumed through the tap{where}")
+        return 0
+    done = Run(
+        "tap", ledger, about={"broker": broker.address(), "date": datetime.now().isoformat(" ", "seconds")}
+    )
+    done.save(path)
+    say_if_possible(f" [*] {done!r}")
+    say_if_possible(f"     Saved the run to {path}")
+    from labkit import charts  # after the run is saved: drawing takes a while, and may be interrupted
+
+    picture = path.with_suffix(".png")
+    picture.write_bytes(charts.timeline(done).png())
+    say_if_possible(f"     Saved the timeline to {picture}")
+    return 1 if ledger.gaps else 0

@@ -1,0 +1,1 @@
+"""The commands of ``labkit.teaching``: ``class``, ``join``, ``course`` and ``site``."""

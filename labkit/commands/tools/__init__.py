@@ -1,0 +1,1 @@
+"""The commands of ``labkit.tools``: ``judge``, ``plan``, ``loads`` and ``metrics``."""
