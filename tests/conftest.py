@@ -11,17 +11,17 @@ from pathlib import Path
 import hypothesis
 import pika.exceptions
 import pytest
-from support.needs import how_to_install, missing, missing_broker
-from support.run_settings import KEEP_BROKERS, SHARE_BROKER
+from support.runner.needs import how_to_install, missing, missing_broker
+from support.runner.run_settings import KEEP_BROKERS, SHARE_BROKER
 
 pytest_plugins = [
-    "support.durations",
-    "support.parallel",
-    "support.selection",
-    "support.threads",
-    "support.undecided",
+    "support.runner.durations",
+    "support.runner.parallel",
+    "support.runner.selection",
+    "support.runner.threads",
+    "support.runner.undecided",
 ]
-pytest.register_assert_rewrite("support.core_load_charts")
+pytest.register_assert_rewrite("support.notebooks.core_load_charts")
 
 ROOT = Path(__file__).resolve().parents[1]
 gc.set_threshold(50_000)  # objects between two collections; with Python's 700 these take a tenth of the time
@@ -44,7 +44,7 @@ if process:  # of a parallel run: each has a broker of its own, which ``labkit t
     for name in ("LABKIT_AMQP_PORT", "LABKIT_MANAGEMENT_PORT", "LABKIT_PROMETHEUS_PORT"):
         os.environ.pop(name, None)  # only one broker can have it
 
-from support.tripwire import Tripwire  # noqa: E402
+from support.runner.tripwire import Tripwire  # noqa: E402
 
 import labkit.setup.fast_jupyter  # noqa: E402, F401 (before Jupyter's packages)
 from labkit import brokers, management  # noqa: E402
@@ -143,7 +143,7 @@ def pytest_collection_finish():
 
 
 def pytest_terminal_summary(terminalreporter):
-    """List the notebooks that ran from top to bottom (support/cell_log.py)."""
+    """List the notebooks that ran from top to bottom (support/notebooks/cell_log.py)."""
     reports = [*terminalreporter.getreports("passed"), *terminalreporter.getreports("failed")]
     lines = {line for report in reports for name, line in report.user_properties if name == "code cells"}
     if lines:
@@ -153,7 +153,7 @@ def pytest_terminal_summary(terminalreporter):
 
 @pytest.fixture(scope="session")
 def rabbitmq():
-    """Declare that a test starts a broker of its own (support/needs.py). That takes RabbitMQ or Docker."""
+    """Declare that a test starts a broker of its own (support/runner/needs.py). That takes RabbitMQ or Docker."""
     try:
         find_rabbitmq()
     except LabError as error:
@@ -163,7 +163,7 @@ def rabbitmq():
 
 @pytest.fixture(scope="session")
 def installation():
-    """Declare that a test installs packages or programs (support/needs.py). All of them share one download of uv."""
+    """Declare that a test installs packages or programs (support/runner/needs.py). All of them share one download of uv."""
     try:
         with bootstrap.exclusive_lock():
             python_packages.prepare_uv()

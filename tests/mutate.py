@@ -38,7 +38,7 @@ import libcst
 import pytest
 from libcst.metadata import MetadataWrapper, PositionProvider
 from mutmut.mutation.mutators import mutation_operators
-from support.needs import needs_of
+from support.runner.needs import needs_of
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "labkit" / "results"

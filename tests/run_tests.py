@@ -6,10 +6,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-from support import several_brokers
-from support.needs import BROKER, BROWSER
-from support.phases import FINISHED, INTERRUPTED, run_phases
-from support.run_settings import SHARE_BROKER
+from support.runner import several_brokers
+from support.runner.needs import BROKER, BROWSER
+from support.runner.phases import FINISHED, INTERRUPTED, run_phases
+from support.runner.run_settings import SHARE_BROKER
 
 from labkit.base.progress import say
 from labkit.commands.checks.test_command import selects_tests

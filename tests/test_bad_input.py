@@ -10,9 +10,9 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from support.command_line import labkit_here
-from support.processes import started
-from support.servers import Server, cut_off, saying
+from support.base.processes import started
+from support.base.servers import Server, cut_off, saying
+from support.commands.command_line import labkit_here
 from support.waiting import until
 
 from labkit import tasks

@@ -7,7 +7,8 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from support import fake_machine, several_brokers
+from support.runner import several_brokers
+from support.setup import fake_machine
 
 from labkit import brokers
 from labkit.errors import SetupError

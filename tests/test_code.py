@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 import pytest
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 CHECKS = {
     "ruff check": ["-m", "ruff", "check", "."],

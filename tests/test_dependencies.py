@@ -4,7 +4,7 @@ import ast
 import re
 import sys
 
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 # Where the name isn't that of the module.
 DISTRIBUTIONS = {"IPython": "ipython", "rattler": "py-rattler", "yaml": "pyyaml"}

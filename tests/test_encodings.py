@@ -3,7 +3,7 @@
 import ast
 
 import pytest
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 ENCODING_POSITION = {"read_text": 0, "write_text": 1}
 TEXT_BY_DEFAULT = ("open", "fdopen")

@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from support.releases import RELEASES, ROOT, git, released
+from support.project.releases import RELEASES, ROOT, git, released
 
 from labkit.compat import renamed
 

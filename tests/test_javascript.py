@@ -6,8 +6,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from support.node_packages import install_packages
-from support.releases import ROOT, git, released
+from support.project.releases import ROOT, git, released
+from support.setup.node_packages import install_packages
 
 PACKAGES = ("eslint@10.17.0", "@eslint/js@10.0.1", "globals@17.16.0")  # they need Node.js 20.19 or later
 CONFIG = ROOT / "tests" / "eslint" / "eslint.config.mjs"

@@ -2,8 +2,8 @@
 
 import pika
 import pytest
-from support.command_line import labkit_here
-from support.servers import Server, cut_off, server
+from support.base.servers import Server, cut_off, server
+from support.commands.command_line import labkit_here
 from support.waiting import PATIENCE
 
 from labkit import tasks

@@ -8,9 +8,9 @@ from typing import get_args
 from xml.etree import ElementTree
 
 import pytest
-from support.manual import block, page
-from support.recorded_api import recording, replay
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
+from support.project.manual import block, page
+from support.tools.recorded_api import recording, replay
 
 from labkit import tasks
 from labkit.alerts import rules

@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 import pytest
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 OTHER_PLATFORMS = [platform for platform in ("linux", "win32", "darwin") if platform != sys.platform]
 SYSTEM_MODULES = (

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 from packaging.requirements import Requirement
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 from labkit.base import notebook
 

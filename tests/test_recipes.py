@@ -9,10 +9,10 @@ from pathlib import Path
 
 import nbformat
 import pytest
-from support.kernels import core
-from support.manual import PAGES, block, blocks, page
-from support.servers import free_port
-from support.terminal import ROOT, labkit, variables
+from support.base.servers import free_port
+from support.commands.terminal import ROOT, labkit, variables
+from support.notebooks.kernels import core
+from support.project.manual import PAGES, block, blocks, page
 
 from labkit import lesson, management
 from labkit.lab import open_labs

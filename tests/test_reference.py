@@ -4,8 +4,8 @@ import re
 import runpy
 
 import pytest
-from support.manual import page
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
+from support.project.manual import page
 
 from labkit import Strategy, tasks
 from labkit.charts.timelines.timeline_styles import STYLES

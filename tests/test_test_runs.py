@@ -11,9 +11,11 @@ from unittest.mock import Mock
 
 import nbformat
 import pytest
-from support import bytecode, durations, kernels, needs, parallel, phases, undecided
-from support.lessons import FOLDER
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
+from support.notebooks import kernels
+from support.notebooks.lessons import FOLDER
+from support.runner import durations, needs, parallel, phases, undecided
+from support.setup import bytecode
 
 from labkit.base.machine_load import TOO_BUSY
 from labkit.setup import bootstrap, python_packages
@@ -23,7 +25,7 @@ import pathlib, pytest
 pytest.register_assert_rewrite("support")
 from support import durations
 durations.FILE = pathlib.Path("durations.json")
-pytest_plugins = ["support.durations", "support.parallel", "support.selection", "support.undecided"]
+pytest_plugins = ["support.runner.durations", "support.runner.parallel", "support.runner.selection", "support.runner.undecided"]
 
 def pytest_addoption(parser):
     parser.addoption("--storms")
@@ -89,7 +91,7 @@ def test_on_a_broker(broker): pass
 """
 LEAKING_TESTS = """
 import threading, pytest
-from support.threads import new_threads
+from support.runner.threads import new_threads
 
 @pytest.mark.parametrize("turn", [1, 2])
 def test_leaks(turn):
@@ -187,7 +189,7 @@ def test_long_groups_begin_first_and_tests_that_share_a_fixture_stay_together(su
 
 def test_a_test_sees_its_own_threads_but_not_those_of_earlier_tests(suite):
     (suite / "test_sample.py").write_text(LEAKING_TESTS, encoding="utf-8")
-    assert phases.run_phases({"": ["-p", "support.threads"]}) == 0
+    assert phases.run_phases({"": ["-p", "support.runner.threads"]}) == 0
     assert attempts(suite) == {"leaks[1]": 1, "leaks[2]": 1}
 
 

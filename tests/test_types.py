@@ -8,8 +8,8 @@ import subprocess
 
 import nbformat
 import pytest
-from support.lessons import NUMBERED
-from support.releases import RELEASES, ROOT, WRITES, code_cells, lessons, released
+from support.notebooks.lessons import NUMBERED
+from support.project.releases import RELEASES, ROOT, WRITES, code_cells, lessons, released
 
 from labkit.compat import renamed
 from labkit.exercises import Mark, lesson_01, lesson_02

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 import run_tests
-from support.terminal import ROOT, variables
+from support.commands.terminal import ROOT, variables
 
 from labkit.commands import cli
 from labkit.commands.checks import test_command

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 from prometheus_client.samples import Sample
-from support.alert_histories import HISTORIES, SECONDS, START, Queue, healthy, snapshot_of
+from support.loads.alert_histories import HISTORIES, SECONDS, START, Queue, healthy, snapshot_of
 
 from labkit.alerts import RULES, Watcher, rules_for, watcher
 from labkit.alerts.queue_activity import ActivityTracker

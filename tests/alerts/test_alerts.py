@@ -5,8 +5,8 @@ import time
 from dataclasses import replace
 
 import pytest
-from support.servers import server
-from support.threads import new_threads
+from support.base.servers import server
+from support.runner.threads import new_threads
 from support.waiting import until
 
 from labkit import tasks

@@ -6,8 +6,8 @@ import subprocess
 from dataclasses import replace
 
 import pytest
-from support.alert_histories import HISTORIES, SECONDS, Queue, healthy, snapshot_of
-from support.promtool import provide_promtool
+from support.loads.alert_histories import HISTORIES, SECONDS, Queue, healthy, snapshot_of
+from support.setup.promtool import provide_promtool
 
 from labkit.alerts import RULES, rules_for
 from labkit.alerts.watcher import AlertTracker

@@ -6,7 +6,7 @@ import sys
 from types import SimpleNamespace
 
 import pytest
-from support.servers import free_port
+from support.base.servers import free_port
 
 from labkit.base import ports
 

@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 import pytest
-from support.terminal import variables
+from support.commands.terminal import variables
 from support.waiting import PATIENCE
 
 from labkit.base.log import ignoring

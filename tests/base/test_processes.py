@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 import psutil
 import pytest
-from support.processes import dead
-from support.servers import free_port
+from support.base.processes import dead
+from support.base.servers import free_port
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.base import launcher, processes

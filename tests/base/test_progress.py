@@ -9,8 +9,8 @@ import threading
 
 import nbformat
 import pytest
-from support.kernels import client_of, kernel_of
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
+from support.notebooks.kernels import client_of, kernel_of
 from support.waiting import until
 
 from labkit.base import progress, run_command

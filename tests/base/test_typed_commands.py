@@ -10,7 +10,7 @@ import sys
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.needs import needs_program
+from support.runner.needs import needs_program
 
 from labkit.base import typed_commands
 from labkit.base.typed_commands import as_typed, join_command, lab_command

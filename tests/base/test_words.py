@@ -5,7 +5,7 @@ import csv
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 from labkit.base import words
 from labkit.tools.diagnosis.sample_file import SampleFile

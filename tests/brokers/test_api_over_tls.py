@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import pika
 import pytest
 import trustme
-from support.servers import Server, free_port, saying
+from support.base.servers import Server, free_port, saying
 
 from labkit import management
 from labkit.brokers import node_config, usual_ports

@@ -8,7 +8,7 @@ import pika
 import pika.exceptions
 import pytest
 from pika.adapters.utils.connection_workflow import AMQPConnectorException
-from support.servers import Server, free_port, saying, server
+from support.base.servers import Server, free_port, saying, server
 from support.waiting import FOREVER, until
 
 from labkit import brokers, management

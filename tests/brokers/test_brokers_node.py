@@ -16,8 +16,8 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from support.needs import missing_broker
-from support.processes import dead, listening
+from support.base.processes import dead, listening
+from support.runner.needs import missing_broker
 from support.waiting import until
 
 from labkit import brokers, management

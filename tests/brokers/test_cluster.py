@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from support.deployment import Deployment
-from support.processes import listening
+from support.base.processes import listening
+from support.notebooks.deployment import Deployment
 from support.waiting import PATIENCE, until
 
 from labkit import brokers, management, tasks

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import psutil
 import pytest
-from support import stub_rabbitmq
-from support.needs import missing_broker
-from support.processes import dead
+from support.base.processes import dead
+from support.brokers import stub_rabbitmq
+from support.runner.needs import missing_broker
 from support.waiting import until
 
 from labkit.base import processes

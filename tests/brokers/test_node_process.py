@@ -14,9 +14,9 @@ from pathlib import Path
 import psutil
 import pytest
 from jupyter_client.manager import start_new_kernel
-from support import stub_rabbitmq
-from support.needs import missing_broker
-from support.processes import dead
+from support.base.processes import dead
+from support.brokers import stub_rabbitmq
+from support.runner.needs import missing_broker
 from support.waiting import PATIENCE, until
 
 from labkit import brokers

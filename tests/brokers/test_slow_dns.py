@@ -5,7 +5,7 @@ import threading
 
 import pika
 import pytest
-from support import stub_rabbitmq
+from support.brokers import stub_rabbitmq
 
 from labkit import brokers
 from labkit.brokers import greeting

@@ -16,10 +16,11 @@ import pytest
 from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
 from PIL import Image
-from support import sampled_runs, simulated_runs, tapped_runs
-from support.chart_text import words, written
-from support.color_vision import contrast
+from support.charts.chart_text import words, written
+from support.charts.color_vision import contrast
 from support.counting import steps
+from support.loads import sampled_runs
+from support.results import simulated_runs, tapped_runs
 
 from labkit import charts
 from labkit.alerts import Detection

@@ -5,7 +5,7 @@ from itertools import combinations, product
 
 import pytest
 from matplotlib.colors import to_hex
-from support.color_vision import contrast, distance, hue_difference, worst_distance
+from support.charts.color_vision import contrast, distance, hue_difference, worst_distance
 
 from labkit import Strategy, charts, tasks
 from labkit.charts.comparisons import comparison_columns

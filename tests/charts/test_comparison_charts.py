@@ -6,10 +6,10 @@ from xml.etree import ElementTree
 
 import pytest
 from matplotlib.colors import to_hex
-from support import simulated_runs
-from support.chart_text import words, written
-from support.load_picture import axes_share
-from support.simulated_runs import simulated, took, workload
+from support.charts.chart_text import words, written
+from support.charts.load_picture import axes_share
+from support.results import simulated_runs
+from support.results.simulated_runs import simulated, took, workload
 
 from labkit import charts
 from labkit.charts.drawing.colours import SERIES, VERMILLION

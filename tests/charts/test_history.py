@@ -1,8 +1,8 @@
 """A timeline's title and sentence say what happened to the tasks, and nothing that the ledger cannot know."""
 
 import pytest
-from support import tapped_runs
-from support.chart_text import words
+from support.charts.chart_text import words
+from support.results import tapped_runs
 
 from labkit.charts import backlog, comparison, timeline
 from labkit.charts.drawing.chart_input import chart_inputs

@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 import pytest
-from support.chart_text import words
-from support.simulated_runs import simulated, workload
-from support.totals_picture import bar_heights
+from support.charts.chart_text import words
+from support.charts.totals_picture import bar_heights
+from support.results.simulated_runs import simulated, workload
 
 from labkit import charts
 from labkit.charts.drawing.target import Target

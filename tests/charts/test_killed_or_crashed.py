@@ -1,9 +1,9 @@
 """Every chart says "killed" of a worker that the lab killed, and "crashed" only of one that died on its own."""
 
 import pytest
-from support.chart_text import words
-from support.sampled_runs import crowd
-from support.stories import story
+from support.charts.chart_text import words
+from support.loads.sampled_runs import crowd
+from support.results.stories import story
 
 from labkit import Run, charts
 

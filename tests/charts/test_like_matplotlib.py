@@ -11,8 +11,9 @@ from hypothesis import strategies as st
 from matplotlib import pyplot, rcParams
 from matplotlib.colors import to_hex
 from matplotlib.figure import Figure
-from support import sampled_runs, simulated_runs
-from support.chart_text import words, written
+from support.charts.chart_text import words, written
+from support.loads import sampled_runs
+from support.results import simulated_runs
 
 from labkit import charts
 from labkit.charts.drawing.colours import GREY, INK

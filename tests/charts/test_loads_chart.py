@@ -5,9 +5,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.chart_text import words
-from support.load_picture import baselines, drawn_at, heights, labels
-from support.sampled_runs import (
+from support.charts.chart_text import words
+from support.charts.load_picture import baselines, drawn_at, heights, labels
+from support.loads.sampled_runs import (
     GONE,
     SILENT,
     automatic,

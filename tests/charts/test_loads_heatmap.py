@@ -9,13 +9,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from matplotlib.colors import to_hex
 from matplotlib.figure import Figure
-from support.chart_text import text_problems, words
-from support.color_vision import contrast, worst_distance
-from support.generated_comparisons import SIZES, generated
-from support.load_picture import cells_at, drawn_at, is_heat_map, strip_at
-from support.made_up_shifts import Turn, returning, scaled_run
-from support.sampled_runs import GONE, SILENT, crowd, no_limit, prefetch_one, sampled
-from support.simulated_runs import simulated, workload
+from support.charts.chart_text import text_problems, words
+from support.charts.color_vision import contrast, worst_distance
+from support.charts.load_picture import cells_at, drawn_at, is_heat_map, strip_at
+from support.loads.sampled_runs import GONE, SILENT, crowd, no_limit, prefetch_one, sampled
+from support.results.generated_comparisons import SIZES, generated
+from support.results.made_up_shifts import Turn, returning, scaled_run
+from support.results.simulated_runs import simulated, workload
 
 from labkit import charts
 from labkit.charts.drawing import colours

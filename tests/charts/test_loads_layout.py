@@ -8,8 +8,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from matplotlib.colors import to_hex
 from matplotlib.figure import Figure
-from support.load_picture import axes_share, baselines, drawn_at, labels, row_of, task_pixels
-from support.sampled_runs import automatic, crash, crowd, no_limit, prefetch_one, sampled, swamped
+from support.charts.load_picture import axes_share, baselines, drawn_at, labels, row_of, task_pixels
+from support.loads.sampled_runs import automatic, crash, crowd, no_limit, prefetch_one, sampled, swamped
 
 from labkit import charts
 from labkit.charts.worker_loads.loads_scale import RowNeed, common_scale

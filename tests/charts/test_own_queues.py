@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.chart_text import words
-from support.load_picture import baselines, drawn_at, heights, labels
-from support.sampled_runs import GONE, SILENT, prefetch_one, sampled, swamped
+from support.charts.chart_text import words
+from support.charts.load_picture import baselines, drawn_at, heights, labels
+from support.loads.sampled_runs import GONE, SILENT, prefetch_one, sampled, swamped
 
 from labkit import charts
 from labkit.charts.drawing.chart_input import ChartInput

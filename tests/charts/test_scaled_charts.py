@@ -5,11 +5,11 @@ from itertools import combinations
 
 import pytest
 from matplotlib.figure import Figure
-from support.chart_text import words, written
-from support.load_picture import baselines, heights, row_of
-from support.made_up_shifts import CRASHED, SIGTERM, Turn, flapping, graceful, returning, scaled_run
-from support.race_runs import steady_run
-from support.sampled_runs import prefetch_one
+from support.charts.chart_text import words, written
+from support.charts.load_picture import baselines, heights, row_of
+from support.loads.sampled_runs import prefetch_one
+from support.results.made_up_shifts import CRASHED, SIGTERM, Turn, flapping, graceful, returning, scaled_run
+from support.results.race_runs import steady_run
 
 from labkit import charts
 from labkit.charts.drawing.comparison_frame import as_comparison

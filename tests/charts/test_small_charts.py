@@ -1,7 +1,7 @@
 """The charts of amounts, of alerts and of effects: the title and the sentence have the numbers that are drawn."""
 
 import pytest
-from support.chart_text import words, written
+from support.charts.chart_text import words, written
 
 from labkit import charts
 from labkit.alerts import Detection

@@ -1,8 +1,8 @@
 """After a speed-up, charts use the workload's own units and say so."""
 
 import pytest
-from support.chart_text import words
-from support.simulated_runs import simulated, workload
+from support.charts.chart_text import words
+from support.results.simulated_runs import simulated, workload
 
 from labkit import charts
 from labkit.results.comparisons.comparison import Comparison

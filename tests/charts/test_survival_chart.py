@@ -1,7 +1,7 @@
 """The chart of messages that survived a restart or a crash: its title and sentence match the table."""
 
 import pytest
-from support.chart_text import words
+from support.charts.chart_text import words
 
 from labkit import charts
 from labkit.errors import UsageError

@@ -4,7 +4,7 @@ import re
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import took
+from support.results.simulated_runs import took
 
 from labkit import charts
 from labkit.errors import UsageError

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from matplotlib.colors import to_rgb
 from PIL import Image
-from support.chart_text import words
+from support.charts.chart_text import words
 
 from labkit import charts, tasks
 from labkit.charts.drawing.colours import DONE, REDELIVERED, SERIES

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
-from support import simulated_runs, tapped_runs
-from support.chart_text import text_problems, words, written
-from support.generated_comparisons import SIZES, generated
+from support.charts.chart_text import text_problems, words, written
+from support.results import simulated_runs, tapped_runs
+from support.results.generated_comparisons import SIZES, generated
 
 from labkit import charts, tasks
 from labkit.charts.drawing import colours

@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 import pytest
-from support import simulated_runs
-from support.chart_text import words, written
-from support.simulated_runs import simulated, took, workload
+from support.charts.chart_text import words, written
+from support.results import simulated_runs
+from support.results.simulated_runs import simulated, took, workload
 
 from labkit import charts
 from labkit.charts.comparisons.comparison_columns import columns_of

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 from matplotlib.colors import to_hex
-from support.chart_text import text_problems, words
-from support.generated_comparisons import SIZES, generated
-from support.simulated_runs import simulated, took, workload
+from support.charts.chart_text import text_problems, words
+from support.results.generated_comparisons import SIZES, generated
+from support.results.simulated_runs import simulated, took, workload
 
 from labkit import charts
 from labkit.charts.comparisons.comparison_columns import columns_of

@@ -6,10 +6,10 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from matplotlib.figure import Figure
-from support import simulated_runs, tapped_runs
-from support.chart_text import text_problems, words
-from support.generated_comparisons import SIZES, generated
-from support.simulated_runs import simulated, workload
+from support.charts.chart_text import text_problems, words
+from support.results import simulated_runs, tapped_runs
+from support.results.generated_comparisons import SIZES, generated
+from support.results.simulated_runs import simulated, workload
 
 from labkit import charts, tasks
 from labkit.compare import simulate

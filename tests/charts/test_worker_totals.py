@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 from matplotlib.colors import to_hex
-from support.chart_text import text_problems, words
-from support.generated_comparisons import SIZES, generated
-from support.simulated_runs import simulated, workload
-from support.totals_picture import bar_heights, bar_rows
+from support.charts.chart_text import text_problems, words
+from support.charts.totals_picture import bar_heights, bar_rows
+from support.results.generated_comparisons import SIZES, generated
+from support.results.simulated_runs import simulated, workload
 
 from labkit import charts
 from labkit.base.words import natural

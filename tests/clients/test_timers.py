@@ -6,7 +6,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
-from support import coarse_clocks
+from support.base import coarse_clocks
 from support.waiting import FOREVER, PATIENCE
 
 from labkit.clients import event_loop, ticks

@@ -3,8 +3,8 @@
 import sys
 
 import pytest
-from support.stub_node import stub_node
-from support.terminal import Program, labkit
+from support.brokers.stub_node import stub_node
+from support.commands.terminal import Program, labkit
 
 from labkit.commands.shared import arguments
 

@@ -6,9 +6,9 @@ import subprocess
 import sys
 
 import pytest
-from support.command_line import labkit_here
-from support.stub_node import stub_node
-from support.terminal import BARE_PYTHON, ROOT, labkit
+from support.brokers.stub_node import stub_node
+from support.commands.command_line import labkit_here
+from support.commands.terminal import BARE_PYTHON, ROOT, labkit
 
 from labkit.commands import cli
 

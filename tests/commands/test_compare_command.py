@@ -9,8 +9,8 @@ from unittest.mock import Mock
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.command_line import labkit_here
-from support.terminal import labkit
+from support.commands.command_line import labkit_here
+from support.commands.terminal import labkit
 
 from labkit import compare
 from labkit.commands.compare.fault_option import parse_faults

@@ -6,9 +6,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from support.command_line import labkit_here
-from support.manual import block
-from support.terminal import labkit
+from support.commands.command_line import labkit_here
+from support.commands.terminal import labkit
+from support.project.manual import block
 
 from labkit.commands.shared import arguments
 from labkit.compare import Comparison

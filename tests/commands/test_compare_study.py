@@ -4,7 +4,7 @@ import csv
 import sys
 
 import pytest
-from support.in_process import labkit
+from support.commands.in_process import labkit
 
 from labkit.commands.compare.strategy_option import parse_strategies
 from labkit.commands.shared import arguments

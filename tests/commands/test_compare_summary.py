@@ -4,7 +4,7 @@ from dataclasses import replace
 from itertools import combinations
 
 import pytest
-from support.simulated_runs import scripted, simulated, workload
+from support.results.simulated_runs import scripted, simulated, workload
 
 from labkit.commands.compare.compare_output import print_plan, print_results, print_saved
 from labkit.compare import SCENARIOS, Comparison, plan_comparison, simulate

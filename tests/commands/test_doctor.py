@@ -4,10 +4,10 @@ import re
 from types import SimpleNamespace
 
 import pytest
-from support import stub_rabbitmq
-from support.checkouts import small_checkout
-from support.servers import free_port, server
-from support.terminal import BARE_PYTHON, labkit
+from support.base.servers import free_port, server
+from support.brokers import stub_rabbitmq
+from support.commands.terminal import BARE_PYTHON, labkit
+from support.setup.checkouts import small_checkout
 
 from labkit import __version__
 from labkit.brokers import remote_broker

@@ -4,8 +4,8 @@ import shlex
 
 import json5
 import pytest
-from support.stub_node import stub_node
-from support.terminal import ROOT, labkit
+from support.brokers.stub_node import stub_node
+from support.commands.terminal import ROOT, labkit
 
 from labkit.setup import lesson_copies
 

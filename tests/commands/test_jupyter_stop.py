@@ -5,7 +5,7 @@ import signal
 import sys
 
 import pytest
-from support.servers import without_proxy
+from support.base.servers import without_proxy
 
 from labkit.commands.lessons import jupyter_servers
 

@@ -6,7 +6,7 @@ import sys
 from types import SimpleNamespace
 
 import pytest
-from support.command_line import labkit_here
+from support.commands.command_line import labkit_here
 
 from labkit.commands.compare import compare_command
 from labkit.commands.shared import arguments

@@ -5,7 +5,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from support.terminal import labkit
+from support.commands.terminal import labkit
 from support.waiting import until
 
 from labkit import tasks

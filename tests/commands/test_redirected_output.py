@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
-from support.terminal import ROOT, variables
+from support.commands.terminal import ROOT, variables
 
 from labkit.base import streams
 

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from support.terminal import BARE_PYTHON, ROOT
+from support.commands.terminal import BARE_PYTHON, ROOT
 
 from labkit.commands import cli
 from labkit.commands.reference_page import PAGE, REGENERATE, WIDTH, _markdown, _wrap, render

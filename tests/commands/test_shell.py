@@ -15,9 +15,9 @@ from urllib.parse import urlsplit
 
 import pytest
 import trustme
-from support.needs import how_to_install
-from support.servers import free_port, without_proxy
-from support.terminal import ROOT, variables
+from support.base.servers import free_port, without_proxy
+from support.commands.terminal import ROOT, variables
+from support.runner.needs import how_to_install
 from support.waiting import PATIENCE, until
 from tornado import websocket
 

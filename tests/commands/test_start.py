@@ -11,10 +11,10 @@ from unittest.mock import MagicMock, Mock
 import psutil
 import pytest
 from jupyterlab import commands as jupyterlab_commands
-from support.command_line import labkit_here
-from support.servers import Server, free_port, saying
-from support.stub_node import stub_node
-from support.terminal import Program
+from support.base.servers import Server, free_port, saying
+from support.brokers.stub_node import stub_node
+from support.commands.command_line import labkit_here
+from support.commands.terminal import Program
 from support.waiting import PATIENCE, until
 
 from labkit.base import processes

@@ -13,8 +13,8 @@ from pathlib import Path
 import pika
 import pytest
 import requests
-from support.servers import free_port
-from support.terminal import ROOT, Program, labkit, listen, variables
+from support.base.servers import free_port
+from support.commands.terminal import ROOT, Program, labkit, listen, variables
 from support.waiting import FOREVER, until
 
 from labkit.ledger import Kind

@@ -12,9 +12,9 @@ from types import SimpleNamespace
 import pika
 import pytest
 import requests
-from support import in_process
-from support.in_process import labkit
-from support.terminal import Program
+from support.commands import in_process
+from support.commands.in_process import labkit
+from support.commands.terminal import Program
 from support.waiting import until
 
 from labkit import management

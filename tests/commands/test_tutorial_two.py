@@ -11,9 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pika
 import pytest
 import requests
-from support import in_process
-from support.in_process import labkit
-from support.terminal import Program
+from support.commands import in_process
+from support.commands.in_process import labkit
+from support.commands.terminal import Program
 
 from labkit import brokers
 from labkit.commands.send_and_worker import queue_declaration

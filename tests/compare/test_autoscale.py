@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from support import undecided
+from support.runner import undecided
 from support.waiting import FOREVER, until
 
 from labkit import Strategy, tasks

@@ -8,7 +8,7 @@ import numpy as np
 import pika.exceptions
 import pytest
 from hypothesis import settings
-from support.threads import new_threads
+from support.runner.threads import new_threads
 
 from labkit import brokers, tasks
 from labkit.compare import Comparison, Strategy, compare, measure

@@ -5,8 +5,8 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from support.releases import ROOT
-from support.simulated_runs import fault, scripted, workload
+from support.project.releases import ROOT
+from support.results.simulated_runs import fault, scripted, workload
 
 from labkit.commands.compare.fault_option import parse_faults
 from labkit.compare import Fault

@@ -1,7 +1,7 @@
 """Workloads that invite a wrong verdict, on a real broker. Each expected number follows from the workload itself."""
 
 import pytest
-from support import undecided
+from support.runner import undecided
 
 from labkit import Run, Strategy, tasks
 from labkit.compare import Fault

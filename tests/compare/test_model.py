@@ -5,8 +5,8 @@ import random
 
 import numpy as np
 import pytest
+from support.compare.naive_dispatch import naive_dispatch
 from support.counting import steps
-from support.naive_dispatch import naive_dispatch
 
 from labkit import Strategy
 from labkit.compare import simulate

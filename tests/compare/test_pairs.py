@@ -10,13 +10,13 @@ from functools import partial
 from itertools import combinations, islice
 
 import pytest
-from support import undecided
-from support.pairs import factors
-from support.pairs.agreement import Finding, check, observe_model, observe_race
-from support.pairs.covering import all_pairs, cover
-from support.pairs.objections import objection_to_model, objection_to_race
-from support.pairs.recipe import flaky
-from support.pairs.strategies import BASES
+from support.compare.pairs import factors
+from support.compare.pairs.agreement import Finding, check, observe_model, observe_race
+from support.compare.pairs.covering import all_pairs, cover
+from support.compare.pairs.objections import objection_to_model, objection_to_race
+from support.compare.pairs.recipe import flaky
+from support.compare.pairs.strategies import BASES
+from support.runner import undecided
 
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.strategies import catalog
@@ -61,7 +61,7 @@ def test_every_setting_and_queue_argument_has_a_generated_value():
         for field in fields(cls):
             choices = set(field.metadata.get("choices", ())) - {field.default}
             wanted |= {field.name, *(f"{field.name}={choice}" for choice in choices)}
-    assert wanted - generated == set(), "Add values to tests/support/pairs/factors.py."
+    assert wanted - generated == set(), "Add values to tests/support/compare/pairs/factors.py."
 
 
 def test_the_cases_cover_every_pair_and_a_refusal_masks_no_other_pair():

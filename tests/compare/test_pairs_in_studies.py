@@ -3,11 +3,11 @@
 from itertools import islice
 
 import pytest
-from support.pairs.covering import cover
-from support.pairs.factors import MODEL_FACTORS
-from support.pairs.objections import DOT, objection_to_model
-from support.pairs.recipe import Recipe
-from support.pairs.strategies import comparison_arguments
+from support.compare.pairs.covering import cover
+from support.compare.pairs.factors import MODEL_FACTORS
+from support.compare.pairs.objections import DOT, objection_to_model
+from support.compare.pairs.recipe import Recipe
+from support.compare.pairs.strategies import comparison_arguments
 
 from labkit.compare import simulate, study
 from labkit.errors import UsageError

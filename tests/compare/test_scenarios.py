@@ -4,8 +4,8 @@ from collections import Counter
 from unittest import mock
 
 import pytest
-from support import undecided
-from support.simulated_runs import simulated, workload
+from support.results.simulated_runs import simulated, workload
+from support.runner import undecided
 
 from labkit.charts.drawing.chart_input import ChartInput
 from labkit.charts.worker_loads.loads_team import series_of

@@ -1,9 +1,9 @@
 """The core of a lesson as a learner runs it: every cell once, in a Jupyter kernel, from top to bottom."""
 
 import pytest
-from support.cell_log import run_from_top_to_bottom
-from support.kernels import core
-from support.lessons import FOLDER
+from support.notebooks.cell_log import run_from_top_to_bottom
+from support.notebooks.kernels import core
+from support.notebooks.lessons import FOLDER
 
 pytestmark = [pytest.mark.quick, pytest.mark.realtime]
 

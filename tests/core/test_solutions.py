@@ -1,7 +1,7 @@
 """The exercises of lessons 00 to 05c accept their own solutions, on a real broker."""
 
 import pytest
-from support.machine_load import assert_right
+from support.base.machine_load import assert_right
 
 from labkit.exercises import (
     Exercise,

@@ -5,7 +5,7 @@ import ssl
 
 import pika
 import pytest
-from support.exercise_answers import variant
+from support.notebooks.exercise_answers import variant
 from support.waiting import until
 
 from labkit import brokers, management

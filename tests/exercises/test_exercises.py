@@ -5,7 +5,7 @@ import pkgutil
 from contextlib import suppress
 
 import pytest
-from support.threads import new_threads
+from support.runner.threads import new_threads
 from support.waiting import until
 
 from labkit import brokers, exercises, management

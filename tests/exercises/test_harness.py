@@ -6,7 +6,7 @@ from queue import Empty, SimpleQueue
 
 import pika
 import pytest
-from support.exercise_answers import accepted, refused, variant
+from support.notebooks.exercise_answers import accepted, refused, variant
 
 from labkit.exercises import Mark, Wrong, call_function, lesson_03, lesson_03b
 from labkit.exercises.shared.channels import is_for_blocking

@@ -1,7 +1,7 @@
 """Each bug has a visible effect; a fix is accepted, and a change that only hides it is not."""
 
 import pytest
-from support.machine_load import assert_right, taken_for_calm
+from support.base.machine_load import assert_right, taken_for_calm
 
 from labkit.errors import UsageError
 from labkit.exercises import Mark, on_call

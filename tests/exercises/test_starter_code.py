@@ -1,7 +1,7 @@
 """Running an exercise's cell without changing it is not a wrong answer."""
 
 from nbformat import v4
-from support.kernels import client_of, kernel_of, run
+from support.notebooks.kernels import client_of, kernel_of, run
 
 from labkit.lesson.kept_programs import digest
 

@@ -3,7 +3,7 @@
 import pika.exceptions
 import pytest
 from pika.adapters.utils.connection_workflow import AMQPConnectionWorkflowFailed
-from support.servers import free_port
+from support.base.servers import free_port
 
 from labkit import brokers, management, tasks
 from labkit.brokers.connection import explain

@@ -1,8 +1,8 @@
 """``finish`` waits for every message and no longer, and leaves the rest in their queues untouched."""
 
 import pytest
+from support.storms.witnesses import messages_in
 from support.waiting import until
-from support.witnesses import messages_in
 
 from labkit import tasks
 from labkit.clients.producer import Route

@@ -4,8 +4,8 @@ import nbformat
 import pytest
 from nbclient import NotebookClient
 from pika.adapters.blocking_connection import BlockingChannel
-from support.kernels import interrupt, kernel_of, run
-from support.terminal import BROKER, ROOT
+from support.commands.terminal import BROKER, ROOT
+from support.notebooks.kernels import interrupt, kernel_of, run
 
 from labkit.base.notebook import STOPPED
 
@@ -14,7 +14,7 @@ import sys, threading, time
 import pika
 from zmq.utils.garbage import GarbageCollectorThread
 sys.path.append(TESTS)
-from support.processes import dead, started
+from support.base.processes import dead, started
 from labkit import live, tasks
 from labkit.compare import Strategy
 from labkit.lab import Lab, survival

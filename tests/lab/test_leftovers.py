@@ -14,8 +14,8 @@ import nbformat
 import psutil
 import pytest
 from nbclient.exceptions import DeadKernelError
-from support.kernels import client_of, core, kernel_of
-from support.terminal import BROKER, ROOT
+from support.commands.terminal import BROKER, ROOT
+from support.notebooks.kernels import client_of, core, kernel_of
 from support.waiting import until
 
 from labkit import brokers, management

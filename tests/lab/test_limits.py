@@ -1,7 +1,7 @@
 """What counts towards a quorum queue's delivery limit, on the lab's broker and on others that Docker has."""
 
 import pytest
-from support.chart_text import words
+from support.charts.chart_text import words
 
 from labkit import charts, management
 from labkit.brokers.compose_broker import ComposeBroker

@@ -9,7 +9,7 @@ import time
 
 import pika
 import pytest
-from support.servers import free_port
+from support.base.servers import free_port
 from support.waiting import PATIENCE, until
 
 from labkit import brokers, charts, tasks

@@ -9,7 +9,7 @@ from unittest.mock import patch
 import pika
 import pytest
 from pika.exceptions import ChannelClosedByBroker
-from support.terminal import Program
+from support.commands.terminal import Program
 
 from labkit import management, tasks
 from labkit.errors import ForeignQueueError, ManagementError, UsageError

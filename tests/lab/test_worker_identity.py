@@ -8,7 +8,7 @@ import pika
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from support import logging_worker
+from support.storms import logging_worker
 from support.waiting import FOREVER, until
 
 from labkit import Run, Strategy, tasks

@@ -1,7 +1,7 @@
 """Workers that acknowledge before they work are detected; those that are quick or have a light task are not."""
 
 import pytest
-from support.tapped_runs import ledger
+from support.results.tapped_runs import ledger
 
 from labkit import tasks
 

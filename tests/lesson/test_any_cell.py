@@ -2,7 +2,7 @@
 
 import pytest
 from nbformat import v4, write
-from support.kernels import client_of, interrupt, kernel_of, run
+from support.notebooks.kernels import client_of, interrupt, kernel_of, run
 
 from labkit.base.notebook import STOPPED
 from labkit.lesson.lesson_file import USES_UP

@@ -2,7 +2,7 @@
 
 import pytest
 from nbformat import v4
-from support.kernels import client_of, kernel_of, problems, run
+from support.notebooks.kernels import client_of, kernel_of, problems, run
 
 from labkit.lesson.cell_hooks import NOT_READY
 from labkit.lesson.kept_programs import digest

@@ -4,8 +4,8 @@ import copy
 
 import nbformat
 import pytest
-from support.changed_lessons import YOUR_VERSION, learner_in
-from support.kernels import NOTEBOOK
+from support.notebooks.changed_lessons import YOUR_VERSION, learner_in
+from support.notebooks.kernels import NOTEBOOK
 
 from labkit.lesson.cell_hooks import NOT_READY
 from labkit.lesson.cell_names import acts_on_lab

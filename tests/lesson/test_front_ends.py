@@ -9,8 +9,8 @@ from random import Random
 import nbformat
 import pytest
 from nbformat import v4
-from support.kernels import client_of, kernel_of
-from support.lessons import LESSONS, named
+from support.notebooks.kernels import client_of, kernel_of
+from support.notebooks.lessons import LESSONS, named
 
 from labkit.lesson import notebook_paths
 from labkit.lesson.cell_finder import CellFinder, Request

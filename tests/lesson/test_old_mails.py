@@ -4,7 +4,7 @@ import re
 
 import nbformat
 import pytest
-from support.lessons import LESSONS, number_of
+from support.notebooks.lessons import LESSONS, number_of
 from support.waiting import until
 
 from labkit import brokers

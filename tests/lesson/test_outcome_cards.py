@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 from nbformat import v4
-from support.lessons import LESSONS, named, number_of
-from support.prediction_options import mismatches
-from support.simulated_runs import simulated
+from support.notebooks.lessons import LESSONS, named, number_of
+from support.notebooks.prediction_options import mismatches
+from support.results.simulated_runs import simulated
 
 from labkit import lesson, tasks
 from labkit.exercises.lesson_04.survivors import explain_survivors

@@ -15,10 +15,10 @@ import psutil
 import pytest
 from axe_playwright_python.sync_playwright import Axe
 from jupyter_core.utils import ensure_event_loop
-from support import kernels
-from support.checkouts import called, fake
-from support.command_line import labkit_here
-from support.terminal import Program, labkit
+from support.commands.command_line import labkit_here
+from support.commands.terminal import Program, labkit
+from support.notebooks import kernels
+from support.setup.checkouts import called, fake
 from support.waiting import until
 
 from labkit import live

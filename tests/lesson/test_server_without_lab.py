@@ -5,8 +5,8 @@ import shutil
 import sys
 
 import pytest
-from support import any_jupyter as jupyter
-from support.terminal import ROOT
+from support.browser import any_jupyter as jupyter
+from support.commands.terminal import ROOT
 
 from labkit.live.display import VIEW
 from labkit.setup.jupyter_settings import LESSON_KERNEL

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.machine_load import taken_for_busy, taken_for_calm
-from support.simulated_runs import simulated, workload
+from support.base.machine_load import taken_for_busy, taken_for_calm
+from support.results.simulated_runs import simulated, workload
 from support.waiting import until
 
 from labkit.base import machine_load

@@ -4,8 +4,8 @@ import re
 from itertools import islice
 
 import pytest
-from support.made_up_runs import some_history
-from support.simulated_runs import scripted, workload
+from support.results.made_up_runs import some_history
+from support.results.simulated_runs import scripted, workload
 
 from labkit.ledger import Kind, Ledger
 from labkit.live.scenes.picture import Picture

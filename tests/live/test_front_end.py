@@ -5,8 +5,8 @@ import json
 
 import pytest
 from playwright.sync_api import expect
-from support.made_up_runs import some_history
-from support.race_runs import strategy_run, team
+from support.results.made_up_runs import some_history
+from support.results.race_runs import strategy_run, team
 from support.waiting import until
 
 from labkit import live

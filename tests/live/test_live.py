@@ -8,10 +8,10 @@ from importlib import import_module
 from types import SimpleNamespace
 
 import pytest
-from support import tapped_runs
-from support.live_frames import Replay, bins, labels, looks, statuses, workers
-from support.made_up_runs import done, ledger_of, some_history
-from support.threads import new_threads
+from support.charts.live_frames import Replay, bins, labels, looks, statuses, workers
+from support.results import tapped_runs
+from support.results.made_up_runs import done, ledger_of, some_history
+from support.runner.threads import new_threads
 from support.waiting import FOREVER, until
 
 from labkit import live, tasks

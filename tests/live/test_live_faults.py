@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pika
 import pytest
 from pika.exceptions import AMQPError
-from support.live_frames import Replay, workers
+from support.charts.live_frames import Replay, workers
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import live, tasks

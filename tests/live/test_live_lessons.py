@@ -2,7 +2,7 @@
 
 import pika
 import pytest
-from support.live_frames import Replay, bins, labels, workers
+from support.charts.live_frames import Replay, bins, labels, workers
 from support.waiting import until
 
 from labkit import live, tasks

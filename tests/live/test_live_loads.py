@@ -6,7 +6,7 @@ import json
 
 import pytest
 from PIL import Image, ImageColor
-from support.sampled_runs import GONE, SILENT, crash, crowd, no_limit, sampled, swamped
+from support.loads.sampled_runs import GONE, SILENT, crash, crowd, no_limit, sampled, swamped
 
 from labkit.charts.worker_loads.loads_panel import OWN, UNACKED
 from labkit.errors import UsageError

@@ -1,8 +1,8 @@
 """A worker with a pool: its slots, the tasks that it only holds, its labels, and what a crash does to both."""
 
 import pytest
-from support.live_frames import Replay, bins, labels, slots, workers
-from support.race_runs import strategy_run
+from support.charts.live_frames import Replay, bins, labels, slots, workers
+from support.results.race_runs import strategy_run
 from support.waiting import until
 
 from labkit import live, tasks

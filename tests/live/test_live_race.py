@@ -4,7 +4,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.live_frames import Replay, statuses
+from support.charts.live_frames import Replay, statuses
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import live, tasks

@@ -4,8 +4,8 @@ import itertools
 import random
 
 import pytest
-from support.simulated_runs import simulated, workload
-from support.stories import story
+from support.results.simulated_runs import simulated, workload
+from support.results.stories import story
 
 from labkit import live
 from labkit.ledger import Ledger

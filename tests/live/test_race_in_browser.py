@@ -1,7 +1,7 @@
 """A race in a real browser: its lanes share one clock, fit their room, and can be chosen by a static page."""
 
 import pytest
-from support.race_runs import steady_run
+from support.results.race_runs import steady_run
 
 from labkit import live
 from labkit.live import front_end

@@ -1,8 +1,8 @@
 """A recorded lane shows how its strategy works and how its run ended."""
 
 import pytest
-from support.live_frames import labels, statuses, workers
-from support.race_runs import steady_run, strategy_run, team, work
+from support.charts.live_frames import labels, statuses, workers
+from support.results.race_runs import steady_run, strategy_run, team, work
 
 from labkit import live
 from labkit.charts.drawing import colours

@@ -4,7 +4,7 @@ A kill loses messages only by chance, so these tests record an outage and remove
 """
 
 import pytest
-from support.live_frames import Replay, bins
+from support.charts.live_frames import Replay, bins
 from support.waiting import until
 
 from labkit import live, tasks

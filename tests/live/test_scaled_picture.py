@@ -1,8 +1,8 @@
 """The animated picture of runs in which a scaler starts and removes the workers."""
 
 import pytest
-from support.live_frames import statuses
-from support.made_up_shifts import CRASHED, SIGTERM, flapping, graceful, returning
+from support.charts.live_frames import statuses
+from support.results.made_up_shifts import CRASHED, SIGTERM, flapping, graceful, returning
 
 from labkit import live, tasks
 from labkit.live.races.race_film import lane_film, last_lane

@@ -1,7 +1,7 @@
 """In a dark theme, VS Code shows widgets on white and all other outputs on its own background."""
 
 import pytest
-from support.made_up_runs import done, ledger_of
+from support.results.made_up_runs import done, ledger_of
 
 from labkit import charts, tasks
 from labkit.ledger import Kind

@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 import pytest
 import requests
-from support.servers import server
+from support.base.servers import server
 from support.waiting import FOREVER, PATIENCE, until
 
 import labkit.loads.sampler

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from support.sampled_runs import GONE, READY_OVER_AMQP, SILENT, sampled, swamped
+from support.loads.sampled_runs import GONE, READY_OVER_AMQP, SILENT, sampled, swamped
 
 from labkit.loads import Loads, Sample
 

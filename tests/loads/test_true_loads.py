@@ -5,9 +5,9 @@ import statistics
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.load_claims import Record, contradictions, curve_claims
-from support.random_experiments import run_all
-from support.simulated_statistics import simulated_run
+from support.loads.load_claims import Record, contradictions, curve_claims
+from support.loads.random_experiments import run_all
+from support.loads.simulated_statistics import simulated_run
 
 from labkit.ledger import Kind
 from labkit.loads.series import LoadSeries

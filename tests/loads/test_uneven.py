@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.sampled_runs import GONE, SILENT, sampled
+from support.loads.sampled_runs import GONE, SILENT, sampled
 
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import family, uneven_load

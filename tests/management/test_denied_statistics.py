@@ -1,7 +1,7 @@
 """A broker that denies the deprecated feature behind the management API's statistics is named as such."""
 
 import pytest
-from support.command_line import labkit_here
+from support.commands.command_line import labkit_here
 
 from labkit.brokers import node_config
 from labkit.brokers.private_broker import PrivateBroker

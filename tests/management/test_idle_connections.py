@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
-from support.servers import Server
+from support.base.servers import Server
 
 from labkit.management import http_client
 from labkit.management.api_client import ApiClient

@@ -10,7 +10,7 @@ import time
 
 import pytest
 import requests
-from support.servers import Server, cut_off, saying
+from support.base.servers import Server, cut_off, saying
 from support.waiting import FOREVER, until
 
 from labkit.errors import ManagementError

@@ -2,7 +2,7 @@
 
 import pytest
 import requests
-from support.servers import server
+from support.base.servers import server
 from support.waiting import until
 
 from labkit.errors import ManagementError

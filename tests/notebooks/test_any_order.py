@@ -8,9 +8,9 @@ from random import Random
 
 import nbformat
 import pytest
-from support.kernels import client_of, core, interrupt, kernel_of, problems, run, sections_of
-from support.lesson_checks import check_outputs, skip_unless_possible
-from support.lessons import LESSONS, number_of
+from support.notebooks.kernels import client_of, core, interrupt, kernel_of, problems, run, sections_of
+from support.notebooks.lesson_checks import check_outputs, skip_unless_possible
+from support.notebooks.lessons import LESSONS, number_of
 
 pytestmark = pytest.mark.realtime
 

@@ -14,8 +14,9 @@ import zmq
 from conftest import opened_page
 from jupyter_client import BlockingKernelClient
 from playwright.sync_api import expect
-from support.accessibility import violations
-from support.browsing import (
+from support.base.servers import without_proxy
+from support.browser.accessibility import violations
+from support.browser.browsing import (
     EXPOSED,
     READY,
     RUN,
@@ -26,8 +27,7 @@ from support.browsing import (
     scroll_through,
     stored,
 )
-from support.kernels import core
-from support.servers import without_proxy
+from support.notebooks.kernels import core
 from support.waiting import until
 
 from labkit.commands.lessons import jupyter_servers

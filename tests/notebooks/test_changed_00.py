@@ -1,7 +1,7 @@
 """Lesson 00 gives a true answer when the learner changes an experiment."""
 
 import pytest
-from support.changed_lessons import SLOW_IO_THREAD, YOUR_VERSION, learner_in
+from support.notebooks.changed_lessons import SLOW_IO_THREAD, YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from support.changed_lessons import YOUR_VERSION, learner_in
+from support.notebooks.changed_lessons import YOUR_VERSION, learner_in
 
 from labkit.lesson.cell_hooks import NOT_READY
 

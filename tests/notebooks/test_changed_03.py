@@ -1,7 +1,7 @@
 """Lesson 03 gives a true answer when the learner changes an experiment."""
 
 import pytest
-from support.changed_lessons import learner_in
+from support.notebooks.changed_lessons import learner_in
 
 pytestmark = pytest.mark.night
 

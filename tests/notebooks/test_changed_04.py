@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from support.changed_lessons import SLOW_IO_THREAD, YOUR_VERSION, learner_in
+from support.notebooks.changed_lessons import SLOW_IO_THREAD, YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from support.changed_lessons import learner_in
+from support.notebooks.changed_lessons import learner_in
 
 pytestmark = [pytest.mark.night, pytest.mark.realtime]  # Ben must start while Ada is still working
 

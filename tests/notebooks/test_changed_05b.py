@@ -1,7 +1,7 @@
 """Lesson 05b reports what really happened after a learner has changed a race."""
 
 import pytest
-from support.changed_lessons import YOUR_VERSION, learner_in
+from support.notebooks.changed_lessons import YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 

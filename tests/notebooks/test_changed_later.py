@@ -1,7 +1,7 @@
 """Lessons 07 to 14 give a true answer when the learner changes an experiment."""
 
 import pytest
-from support.changed_lessons import YOUR_VERSION, learner_in
+from support.notebooks.changed_lessons import YOUR_VERSION, learner_in
 
 pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
 

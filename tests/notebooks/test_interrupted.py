@@ -6,11 +6,11 @@ import time
 
 import nbformat
 import pytest
-from support.changed_lessons import text_of
-from support.kernels import client_of, interrupt, kernel_of, problems, run, run_silently
-from support.lesson_checks import check_outputs, skip_unless_possible
-from support.lessons import LESSONS, number_of
-from support.prediction_options import BETWEEN_OPTIONS
+from support.notebooks.changed_lessons import text_of
+from support.notebooks.kernels import client_of, interrupt, kernel_of, problems, run, run_silently
+from support.notebooks.lesson_checks import check_outputs, skip_unless_possible
+from support.notebooks.lessons import LESSONS, number_of
+from support.notebooks.prediction_options import BETWEEN_OPTIONS
 
 from labkit.base.machine_load import TOO_BUSY
 from labkit.base.notebook import STOPPED

@@ -10,8 +10,8 @@ from collections import defaultdict
 
 import nbformat
 import pytest
-from support.kernels import core
-from support.lessons import (
+from support.notebooks.kernels import core
+from support.notebooks.lessons import (
     FOLDER,
     LESSONS,
     MAIN_PATH,

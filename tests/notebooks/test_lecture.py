@@ -4,11 +4,11 @@ import re
 
 import nbformat
 import pytest
-from support.changed_lessons import YOUR_VERSION, Learner
-from support.kernels import client_of, kernel_of, problems, run, sections_of
-from support.lecture import quick_lecture
-from support.lesson_checks import check_cells
-from support.lessons import FOLDER, LECTURE
+from support.browser.lecture import quick_lecture
+from support.notebooks.changed_lessons import YOUR_VERSION, Learner
+from support.notebooks.kernels import client_of, kernel_of, problems, run, sections_of
+from support.notebooks.lesson_checks import check_cells
+from support.notebooks.lessons import FOLDER, LECTURE
 
 from labkit.lesson.predictions import OUTCOME_KEY
 from labkit.teaching.course.new_course import create_course

@@ -10,9 +10,9 @@ import pytest
 from conftest import opened_page
 from PIL import Image
 from playwright.sync_api import expect
-from support.any_jupyter import PANEL, command, notebook_in, visit
-from support.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
-from support.kernels import problems
+from support.browser.any_jupyter import PANEL, command, notebook_in, visit
+from support.browser.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
+from support.notebooks.kernels import problems
 from support.waiting import until
 
 from labkit.commands.lessons import jupyter_servers, presentation

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import nbformat
 import pytest
-from support.exercise_answers import accepted, refused, variant
+from support.notebooks.exercise_answers import accepted, refused, variant
 from support.waiting import PATIENCE
 
 from labkit.errors import ManagementError

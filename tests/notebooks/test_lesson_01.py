@@ -1,7 +1,7 @@
 """The exercises of lesson 01 refuse typical mistakes by what the broker did, and accept right answers."""
 
 import pytest
-from support.exercise_answers import accepted, refused
+from support.notebooks.exercise_answers import accepted, refused
 
 from labkit.exercises import Wrong, lesson_01
 

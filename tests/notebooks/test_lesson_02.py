@@ -4,8 +4,8 @@ import sys
 
 import nbformat
 import pytest
-from support.exercise_answers import accepted, refused, variant
-from support.lessons import FOLDER
+from support.notebooks.exercise_answers import accepted, refused, variant
+from support.notebooks.lessons import FOLDER
 from support.waiting import until
 
 from labkit import management, tasks

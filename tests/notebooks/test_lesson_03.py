@@ -1,7 +1,7 @@
 """The exercises of lesson 03 refuse workers that lose, forget or repeat tasks when they really crash."""
 
 import pytest
-from support.exercise_answers import accepted, refused, style, variant
+from support.notebooks.exercise_answers import accepted, refused, style, variant
 
 from labkit import management
 from labkit.exercises import Mark, lesson_03

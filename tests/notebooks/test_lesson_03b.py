@@ -5,8 +5,8 @@ import contextlib
 
 import pytest
 from pika.exceptions import ChannelClosedByBroker
-from support.exercise_answers import accepted, refused, variant, written
-from support.lessons import FOLDER
+from support.notebooks.exercise_answers import accepted, refused, variant, written
+from support.notebooks.lessons import FOLDER
 from support.waiting import until
 
 from labkit import brokers

@@ -10,7 +10,7 @@ import nbformat
 import pika
 import pytest
 from pika.exceptions import AMQPConnectionError, AMQPError
-from support.exercise_answers import accepted, refused, variant
+from support.notebooks.exercise_answers import accepted, refused, variant
 
 from labkit.exercises import Mark, lesson_04
 from labkit.lab import Lab

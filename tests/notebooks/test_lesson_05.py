@@ -1,7 +1,7 @@
 """The checks of lesson 05 refuse typical mistakes and accept right answers, measured on the broker."""
 
 import pytest
-from support.exercise_answers import accepted, refused, variant
+from support.notebooks.exercise_answers import accepted, refused, variant
 
 from labkit.exercises import Mark, lesson_05
 from labkit.exercises.lesson_05 import LONG_GOAL, TINY_GOAL

@@ -9,9 +9,9 @@ import nbformat
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.exercise_answers import written
-from support.lessons import FINALE, NOTEBOOKS
-from support.program_pairs import Pair, random_pair
+from support.notebooks.exercise_answers import written
+from support.notebooks.lessons import FINALE, NOTEBOOKS
+from support.notebooks.program_pairs import Pair, random_pair
 from support.waiting import until
 
 from labkit import Lab, tasks

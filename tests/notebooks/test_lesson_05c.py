@@ -9,11 +9,11 @@ from urllib.parse import urlsplit
 
 import nbformat
 import pytest
-from support.exercise_answers import accepted, refused, solution, variant
-from support.kernels import client_of, interrupt, kernel_of, run
-from support.lessons import BUILD_LESSON
-from support.needs import missing_broker
-from support.servers import free_port
+from support.base.servers import free_port
+from support.notebooks.exercise_answers import accepted, refused, solution, variant
+from support.notebooks.kernels import client_of, interrupt, kernel_of, run
+from support.notebooks.lessons import BUILD_LESSON
+from support.runner.needs import missing_broker
 from support.waiting import until
 
 from labkit import management

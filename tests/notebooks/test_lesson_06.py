@@ -9,9 +9,9 @@ from contextlib import contextmanager
 import nbformat
 import pika
 import pytest
-from support.exercise_answers import accepted, refused, variant, written
-from support.lesson_programs import run_program, write_program
-from support.lessons import FOLDER
+from support.notebooks.exercise_answers import accepted, refused, variant, written
+from support.notebooks.lesson_programs import run_program, write_program
+from support.notebooks.lessons import FOLDER
 from support.waiting import PATIENCE, until
 
 from labkit import brokers

@@ -9,8 +9,8 @@ import nbformat
 import pika
 import pytest
 from pika.exceptions import AMQPConnectionError, AMQPError
-from support.exercise_answers import accepted, refused, variant
-from support.lessons import FOLDER
+from support.notebooks.exercise_answers import accepted, refused, variant
+from support.notebooks.lessons import FOLDER
 
 from labkit.base.waiting import becomes_true
 from labkit.brokers.faults import can_alarm

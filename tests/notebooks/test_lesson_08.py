@@ -13,8 +13,8 @@ import nbformat
 import pika
 import pytest
 import requests
-from support.exercise_answers import accepted, refused, variant, written
-from support.needs import needs_program
+from support.notebooks.exercise_answers import accepted, refused, variant, written
+from support.runner.needs import needs_program
 from support.waiting import PATIENCE, until
 
 from labkit import tasks

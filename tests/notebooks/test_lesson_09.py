@@ -5,8 +5,8 @@ import random
 import pika
 import pytest
 from pika.adapters.utils.connection_workflow import AMQPConnectorException
-from support.exercise_answers import accepted, refused, variant
-from support.lesson_programs import run_program, write_program
+from support.notebooks.exercise_answers import accepted, refused, variant
+from support.notebooks.lesson_programs import run_program, write_program
 
 from labkit.exercises import Mark, lesson_09
 from labkit.exercises.shared.closed_port import closed_port

@@ -12,8 +12,8 @@ from pathlib import Path
 import nbformat
 import pika
 import pytest
-from support.exercise_answers import accepted, refused, variant
-from support.lessons import FOLDER
+from support.notebooks.exercise_answers import accepted, refused, variant
+from support.notebooks.lessons import FOLDER
 from support.waiting import until
 
 from labkit import Lab

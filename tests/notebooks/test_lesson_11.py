@@ -9,7 +9,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from support.exercise_answers import written
+from support.notebooks.exercise_answers import written
 
 from labkit.exercises import lesson_11
 from labkit.exercises.lesson_11 import answers as answers_11

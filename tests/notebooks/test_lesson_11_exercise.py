@@ -5,7 +5,7 @@ import textwrap
 from pathlib import Path
 
 import pytest
-from support.exercise_answers import written
+from support.notebooks.exercise_answers import written
 
 from labkit.exercises import Mark, lesson_11
 from labkit.exercises.lesson_11 import order_trial

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from support.exercise_answers import accepted, refused
+from support.notebooks.exercise_answers import accepted, refused
 
 from labkit import lesson, tasks
 from labkit.errors import UsageError

@@ -4,8 +4,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from support.exercise_answers import accepted, refused, solution, written
-from support.lessons import FOLDER
+from support.notebooks.exercise_answers import accepted, refused, solution, written
+from support.notebooks.lessons import FOLDER
 
 from labkit.exercises import lesson_14
 

@@ -4,7 +4,7 @@ import re
 
 import nbformat
 import pytest
-from support.lessons import FOLDER, LESSONS, number_of
+from support.notebooks.lessons import FOLDER, LESSONS, number_of
 
 ROW = re.compile(r"^\| (.+?) \| (.+?) \| \[(\w+)\]\((?:\.\./\.\./notebooks/)?([\w.]+)\) \|$", re.M)
 LINK = re.compile(r"\[([^\]]+)\]\((?:00_start_here\.ipynb)?#Glossary\)")

@@ -4,10 +4,10 @@ import re
 
 import nbformat
 import pytest
-from support import kernels
-from support.lesson_checks import skip_unless_possible
-from support.lesson_programs import run_program, write_program
-from support.lessons import NOTEBOOKS, number_of
+from support.notebooks import kernels
+from support.notebooks.lesson_checks import skip_unless_possible
+from support.notebooks.lesson_programs import run_program, write_program
+from support.notebooks.lessons import NOTEBOOKS, number_of
 
 from labkit.exercises import lesson_07
 from labkit.exercises.lesson_07.flaky_network import Fault, FlakyNetwork

@@ -5,8 +5,8 @@ import re
 import nbformat
 import pytest
 from PIL import Image
-from support.kernels import core
-from support.lessons import FOLDER, MAIN_PATH, named, number_of
+from support.notebooks.kernels import core
+from support.notebooks.lessons import FOLDER, MAIN_PATH, named, number_of
 
 OPTIONAL_MATERIAL = re.compile(r'basic_reject|"nobody"|\b0[35][bc]\b')
 

@@ -4,7 +4,7 @@ import re
 
 import nbformat
 import pytest
-from support.lessons import LESSONS, named, number_of
+from support.notebooks.lessons import LESSONS, named, number_of
 
 from labkit.setup.course_folder import KEEPS
 

@@ -5,7 +5,7 @@ import re
 
 import nbformat
 import pytest
-from support.lessons import LESSONS, number_of
+from support.notebooks.lessons import LESSONS, number_of
 from support.waiting import PATIENCE, until
 
 from labkit.lab import Lab

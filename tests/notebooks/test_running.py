@@ -2,13 +2,13 @@
 
 import nbformat
 import pytest
-from support import undecided
-from support.cell_log import run_from_top_to_bottom
-from support.core_load_charts import CHART_CELL, CHARTED, check_load_chart
-from support.kernels import sections_with
-from support.lesson_checks import check_cells, check_outputs, skip_unless_possible
-from support.lessons import MAIN_PATH, NOTEBOOKS, WITH_PREDICTIONS, named, number_of
-from support.picture_labels import unexplained_labels
+from support.notebooks.cell_log import run_from_top_to_bottom
+from support.notebooks.core_load_charts import CHART_CELL, CHARTED, check_load_chart
+from support.notebooks.kernels import sections_with
+from support.notebooks.lesson_checks import check_cells, check_outputs, skip_unless_possible
+from support.notebooks.lessons import MAIN_PATH, NOTEBOOKS, WITH_PREDICTIONS, named, number_of
+from support.notebooks.picture_labels import unexplained_labels
+from support.runner import undecided
 
 from labkit.base.machine_load import LoadWatch
 from labkit.exercises import on_call

@@ -8,8 +8,8 @@ import nbformat
 import pytest
 from conftest import opened_page
 from playwright.sync_api import expect
-from support.any_jupyter import PANEL, notebook_in, visit
-from support.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
+from support.browser.any_jupyter import PANEL, notebook_in, visit
+from support.browser.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
 from support.waiting import until
 
 from labkit.commands.lessons import jupyter_servers, presentation

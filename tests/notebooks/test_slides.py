@@ -8,11 +8,11 @@ import nbformat
 import pytest
 from playwright.sync_api import TimeoutError as BrowserTimeoutError
 from playwright.sync_api import expect
-from support.browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
-from support.command_line import labkit_here
-from support.kernels import core
-from support.lecture import SLIDE_PROBLEMS, quick_lecture
-from support.lessons import FOLDER
+from support.browser.browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
+from support.browser.lecture import SLIDE_PROBLEMS, quick_lecture
+from support.commands.command_line import labkit_here
+from support.notebooks.kernels import core
+from support.notebooks.lessons import FOLDER
 from support.waiting import until
 
 from labkit.commands.lessons import jupyter_servers, presentation

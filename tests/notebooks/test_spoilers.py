@@ -7,7 +7,7 @@ import re
 
 import nbformat
 import pytest
-from support.lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
+from support.notebooks.lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
 
 from labkit.lesson.lesson_file import OUTCOME
 

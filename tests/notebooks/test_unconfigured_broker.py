@@ -3,9 +3,9 @@
 import nbformat
 import pika
 import pytest
-from support.changed_lessons import learner_in
-from support.default_broker import default_broker
-from support.lessons import FOLDER
+from support.brokers.default_broker import default_broker
+from support.notebooks.changed_lessons import learner_in
+from support.notebooks.lessons import FOLDER
 
 from labkit.exercises import lesson_04
 from labkit.lab import Lab

@@ -4,7 +4,7 @@ import json
 from dataclasses import replace
 
 import pytest
-from support.threads import new_threads
+from support.runner.threads import new_threads
 from support.waiting import FOREVER, until
 
 from labkit.errors import FeatureRefusedError

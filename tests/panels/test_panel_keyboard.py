@@ -7,7 +7,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from conftest import opened_page
 from playwright.sync_api import expect
-from support.browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
+from support.browser.browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
 
 from labkit.commands.lessons import jupyter_servers, presentation
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 from bs4 import BeautifulSoup
-from support.live_frames import Replay
-from support.manual import block
+from support.charts.live_frames import Replay
+from support.project.manual import block
 
 from labkit.compare import Comparison, Strategy
 from labkit.playground import Playground, Settings

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 from conftest import opened_page
-from support.browsing import READY, RUN, keep_notebooks_as_they_are, open_notebook, run_all
-from support.live_frames import Replay
-from support.threads import new_threads
+from support.browser.browsing import READY, RUN, keep_notebooks_as_they_are, open_notebook, run_all
+from support.charts.live_frames import Replay
+from support.runner.threads import new_threads
 from support.waiting import until
 
 from labkit import management, tasks

@@ -4,7 +4,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from support import simulated_runs
+from support.results import simulated_runs
 
 from labkit.compare import SCENARIOS, Comparison, save, simulate
 from labkit.playground import Playground, Settings, banner

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from bs4 import BeautifulSoup
-from support import simulated_runs
+from support.results import simulated_runs
 from support.waiting import until
 
 from labkit.base import paths

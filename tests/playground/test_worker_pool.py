@@ -7,8 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.live_frames import Replay
-from support.simulated_runs import uneven
+from support.charts.live_frames import Replay
+from support.results.simulated_runs import uneven
 from support.waiting import until
 
 from labkit import tasks

@@ -5,7 +5,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.deployment import Deployment, Producer, PublishError, url_with
+from support.notebooks.deployment import Deployment, Producer, PublishError, url_with
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.brokers.faults import LONGEST, can_alarm, memory_alarm

@@ -5,7 +5,7 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support.deployment import Deployment, Producer, PublishError, url_with
+from support.notebooks.deployment import Deployment, Producer, PublishError, url_with
 from support.waiting import FOREVER, PATIENCE, until
 
 POOL = """

@@ -16,7 +16,7 @@ from urllib.parse import quote
 
 import pika
 import pytest
-from support.deployment import RETRY_DELAYS, SOURCE, Deployment, url_with
+from support.notebooks.deployment import RETRY_DELAYS, SOURCE, Deployment, url_with
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import brokers, management

@@ -13,9 +13,9 @@ from pathlib import Path
 import pika
 import psutil
 import pytest
-from support.processes import dead
-from support.terminal import Program as Terminal
-from support.threads import new_threads
+from support.base.processes import dead
+from support.commands.terminal import Program as Terminal
+from support.runner.threads import new_threads
 from support.waiting import PATIENCE, until
 
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError

@@ -6,10 +6,10 @@ import time
 
 import psutil
 import pytest
-from support.processes import dead, started
-from support.servers import server
-from support.terminal import BROKER
-from support.terminal import Program as Terminal
+from support.base.processes import dead, started
+from support.base.servers import server
+from support.commands.terminal import BROKER
+from support.commands.terminal import Program as Terminal
 from support.waiting import FOREVER, until
 
 from labkit import tasks

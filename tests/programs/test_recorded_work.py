@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pika
 import pytest
-from support.live_frames import Replay, bins
+from support.charts.live_frames import Replay, bins
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import Run, live, tasks

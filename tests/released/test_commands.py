@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from support.releases import RELEASES, ROOT, read_once
+from support.project.releases import RELEASES, ROOT, read_once
 
 # Print what each command takes, instead of parsing: {command: {option: [its choices, how many values]}}.
 WHAT_IT_TAKES = """

@@ -7,8 +7,8 @@ import sys
 
 import pika
 import pytest
-from support.releases import extract_package
-from support.terminal import labkit, variables
+from support.commands.terminal import labkit, variables
+from support.project.releases import extract_package
 
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.setup import conda_forge, debian

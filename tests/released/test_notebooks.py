@@ -11,11 +11,11 @@ import nbformat
 import pika
 import pytest
 from pika.exceptions import ChannelClosedByBroker
-from support import kernels
-from support.cell_log import run_from_top_to_bottom
-from support.changed_lessons import learner_in
-from support.lesson_checks import check_options, skip_unless_possible
-from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
+from support.notebooks import kernels
+from support.notebooks.cell_log import run_from_top_to_bottom
+from support.notebooks.changed_lessons import learner_in
+from support.notebooks.lesson_checks import check_options, skip_unless_possible
+from support.project.releases import RELEASES, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
 from labkit.compat.lesson_10 import _raise_closures_once

@@ -10,8 +10,8 @@ import sys
 from operator import attrgetter
 
 import pytest
-from support import public_api
-from support.releases import ROOT
+from support.project import public_api
+from support.project.releases import ROOT
 
 from labkit import Strategy
 from labkit.compat import aliases, renamed

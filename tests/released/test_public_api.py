@@ -6,8 +6,8 @@ import subprocess
 import sys
 
 import pytest
-from support import public_api
-from support.releases import RELEASES, ROOT, read_once
+from support.project import public_api
+from support.project.releases import RELEASES, ROOT, read_once
 
 RENAMED = {  # classes; their attributes have to be there
     "Attempt": "ExecutedNotebook",

@@ -6,7 +6,7 @@ import zipfile
 from pathlib import Path
 
 import pytest
-from support.releases import ROOT
+from support.project.releases import ROOT
 
 IMPORT_EVERYTHING = """
 import importlib, inspect, zipfile

@@ -4,10 +4,10 @@ import re
 from collections import Counter
 
 import pytest
-from support import tapped_runs
-from support.made_up_runs import some_history
-from support.simulated_experiments import Experiment
-from support.simulated_runs import scripted, workload
+from support.results import tapped_runs
+from support.results.made_up_runs import some_history
+from support.results.simulated_experiments import Experiment
+from support.results.simulated_runs import scripted, workload
 
 from labkit.charts.timelines import timeline_text
 from labkit.ledger import Kind, Ledger

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import scripted, short_behind_long, simulated, took, workload
+from support.results.simulated_runs import scripted, short_behind_long, simulated, took, workload
 
 from labkit import charts
 from labkit.charts.comparisons.comparison_columns import columns_of

@@ -7,8 +7,8 @@ from functools import cache
 from itertools import combinations
 
 import pytest
-from support.naive_measures import NaiveRun, statistic
-from support.simulated_runs import fault, in_turns, scripted, simulated, took, workload
+from support.results.naive_measures import NaiveRun, statistic
+from support.results.simulated_runs import fault, in_turns, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
 from labkit.results import Comparison, Result, Run

@@ -5,8 +5,8 @@ import re
 
 import pytest
 from IPython.core.formatters import DisplayFormatter
-from support.explanation_claims import CHECKS, check_explanation
-from support.simulated_experiments import Experiment
+from support.results.explanation_claims import CHECKS, check_explanation
+from support.results.simulated_experiments import Experiment
 
 from labkit import Run
 from labkit.exercises.shared.recorded_runs import recorded

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
-from support import simulated_runs
-from support.simulated_runs import fault, in_turns, scripted, simulated, workload
+from support.results import simulated_runs
+from support.results.simulated_runs import fault, in_turns, scripted, simulated, workload
 
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription

@@ -1,7 +1,7 @@
 """A close result of random runs says that it may be chance, and a large, consistent difference doesn't."""
 
 import pytest
-from support.simulated_runs import fault, scripted, took, workload
+from support.results.simulated_runs import fault, scripted, took, workload
 
 from labkit import tasks
 from labkit.compare import simulate

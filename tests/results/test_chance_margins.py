@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import fault, simulated, workload
+from support.results.simulated_runs import fault, simulated, workload
 
 from labkit.results.ranking.focus import class_groups
 from labkit.results.ranking.measures import (

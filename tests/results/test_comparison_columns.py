@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 from IPython.lib.pretty import pretty
-from support.simulated_runs import scripted, simulated, took, workload
+from support.results.simulated_runs import scripted, simulated, took, workload
 
 from labkit.errors import SavedRunError
 from labkit.ledger import Kind

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 from bs4 import BeautifulSoup
-from support import simulated_runs
-from support.releases import ROOT
-from support.simulated_runs import scripted, simulated, took, workload
+from support.project.releases import ROOT
+from support.results import simulated_runs
+from support.results.simulated_runs import scripted, simulated, took, workload
 
 from labkit.ledger import Kind
 from labkit.results.comparisons.comparison import Comparison

@@ -7,7 +7,7 @@ from itertools import pairwise
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from support.simulated_runs import fault, scripted, simulated, workload
+from support.results.simulated_runs import fault, scripted, simulated, workload
 
 from labkit.compare import simulate
 from labkit.ledger import Kind

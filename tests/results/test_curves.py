@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from matplotlib.text import Text
-from support.chart_text import words, written
+from support.charts.chart_text import words, written
 
 from labkit.compare import Study
 from labkit.results.curves import chance, text

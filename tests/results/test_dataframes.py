@@ -10,10 +10,10 @@ from dataclasses import replace
 import numpy as np
 import pandas as pd
 import pytest
-from support import simulated_runs, tapped_runs
-from support.manual import page
-from support.simulated_experiments import Experiment
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
+from support.project.manual import page
+from support.results import simulated_runs, tapped_runs
+from support.results.simulated_experiments import Experiment
 
 from labkit import Run, Strategy, tasks
 from labkit.compare import Comparison, Fault, Result, simulate

@@ -1,7 +1,7 @@
 """How each worker's connections ended, who caused that, and which deliveries the worker lost."""
 
 import pytest
-from support.stories import story
+from support.results.stories import story
 
 from labkit.ledger import Kind
 from labkit.ledger.events import RELEASED

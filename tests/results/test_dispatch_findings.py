@@ -1,7 +1,7 @@
 """The findings about how tasks were shared, with their exact numbers."""
 
 import pytest
-from support.limit_runs import channel, program, run_of, thread
+from support.results.limit_runs import channel, program, run_of, thread
 
 from labkit.ledger.limits import Limits
 from labkit.ledger.windows import Window

@@ -1,9 +1,9 @@
 """What disturbed a run, who was hit and how far the worker had got, and the words for each disturbance."""
 
 import pytest
-from support.limit_runs import thread
-from support.simulated_runs import fault
-from support.stories import story
+from support.results.limit_runs import thread
+from support.results.simulated_runs import fault
+from support.results.stories import story
 
 from labkit.ledger import Kind
 from labkit.ledger.interventions import Intervention

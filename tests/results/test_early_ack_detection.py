@@ -1,7 +1,7 @@
 """When the timing of a command's acks shows that it acknowledges tasks before it processes them."""
 
 import pytest
-from support.simulated_runs import scripted, workload
+from support.results.simulated_runs import scripted, workload
 
 from labkit.ledger import Kind
 from labkit.results.ranking.unseen_work import is_unseen

@@ -3,8 +3,8 @@
 from collections import Counter
 
 import pytest
-from support.made_up_runs import some_history
-from support.simulated_runs import took
+from support.results.made_up_runs import some_history
+from support.results.simulated_runs import took
 
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.task_states import LOST

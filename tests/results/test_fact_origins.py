@@ -4,10 +4,10 @@ import math
 from operator import attrgetter
 
 import pytest
-from support import tapped_runs
-from support.simulated_runs import fault, scripted, simulated, workload
-from support.stories import story
-from support.waits import LATE_WORKER, recorded
+from support.results import tapped_runs
+from support.results.simulated_runs import fault, scripted, simulated, workload
+from support.results.stories import story
+from support.results.waits import LATE_WORKER, recorded
 
 from labkit.ledger import Kind
 from labkit.results import Waits

@@ -3,8 +3,8 @@
 import math
 
 import pytest
-from support.simulated_runs import fault, scripted, simulated, workload
-from support.waits import LATE_WORKER, REDELIVERY, recorded
+from support.results.simulated_runs import fault, scripted, simulated, workload
+from support.results.waits import LATE_WORKER, REDELIVERY, recorded
 
 from labkit.base.words import duration
 from labkit.compare import Strategy, measure

@@ -4,7 +4,7 @@ import re
 
 import pytest
 from matplotlib.text import Text
-from support.error_messages import explains
+from support.base.error_messages import explains
 
 from labkit import charts
 from labkit.errors import UsageError

@@ -1,7 +1,7 @@
 """Why tasks went missing, were processed twice or finished out of order is taken from the run."""
 
 import pytest
-from support.simulated_runs import fault, scripted, simulated, workload
+from support.results.simulated_runs import fault, scripted, simulated, workload
 
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription

@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from support.simulated_runs import fault, scripted, simulated, workload
+from support.results.simulated_runs import fault, scripted, simulated, workload
 
 from labkit import charts, tasks
 from labkit.charts.comparisons.comparison_columns import columns_of

@@ -1,7 +1,7 @@
 """Each kind of finding in a run's explanation has one wording, which agrees with its numbers."""
 
 import pytest
-from support.stories import tasks
+from support.results.stories import tasks
 
 from labkit.ledger import Outcome
 from labkit.ledger.notices import NoticeKind

@@ -1,7 +1,7 @@
 """The rules that choose a comparison's focus, its favored class and its busiest customers."""
 
 import pytest
-from support.simulated_runs import fault, scripted, workload
+from support.results.simulated_runs import fault, scripted, workload
 
 from labkit.results.ranking.focus import (
     class_groups,

@@ -4,7 +4,7 @@ import random
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import fault, scripted, simulated, workload
+from support.results.simulated_runs import fault, scripted, simulated, workload
 
 from labkit import tasks
 from labkit.compare import simulate

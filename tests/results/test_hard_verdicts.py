@@ -4,7 +4,7 @@ import csv
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import fault, in_turns, scripted, simulated, took, workload
+from support.results.simulated_runs import fault, in_turns, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
 from labkit.results import Comparison

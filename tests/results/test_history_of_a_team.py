@@ -3,7 +3,7 @@
 from math import inf
 
 import pytest
-from support.stories import story
+from support.results.stories import story
 
 from labkit.ledger import Kind
 from labkit.ledger.interventions import Intervention

@@ -6,7 +6,7 @@ import re
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.simulated_runs import took
+from support.results.simulated_runs import took
 
 from labkit import Strategy, charts
 from labkit.commands.compare.compare_output import print_results

@@ -1,7 +1,7 @@
 """An explanation finds why tasks were left over at the end, and what the lab couldn't see."""
 
 import pytest
-from support.stories import QUEUE, found, story
+from support.results.stories import QUEUE, found, story
 
 from labkit.ledger import WorkerSetup
 from labkit.ledger.events import WHICH_UNKNOWN

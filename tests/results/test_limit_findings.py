@@ -6,7 +6,7 @@ from dataclasses import replace
 from math import inf
 
 import pytest
-from support.limit_runs import channel, program, run_of, thread
+from support.results.limit_runs import channel, program, run_of, thread
 
 from labkit.errors import SavedRunError
 from labkit.ledger import ledger_file

@@ -4,8 +4,8 @@ import random
 from dataclasses import replace
 
 import pytest
-from support.generated_comparisons import generated
-from support.simulated_runs import simulated, took, workload
+from support.results.generated_comparisons import generated
+from support.results.simulated_runs import simulated, took, workload
 
 from labkit.compare import SCENARIOS, simulate
 from labkit.results import Comparison

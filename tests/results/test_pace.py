@@ -1,7 +1,7 @@
 """How fast programs worked, and whether two runs did the same work."""
 
 import pytest
-from support.simulated_runs import workload
+from support.results.simulated_runs import workload
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.events import RETURNED_AT_ONCE

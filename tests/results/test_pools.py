@@ -4,7 +4,7 @@ from itertools import combinations
 
 import pytest
 from matplotlib.collections import PolyCollection
-from support.simulated_runs import scripted, workload
+from support.results.simulated_runs import scripted, workload
 
 from labkit import Run, charts
 from labkit.ledger import Kind

@@ -5,8 +5,8 @@ from dataclasses import replace
 from math import inf
 
 import pytest
-from support.limit_runs import channel, program, run_of, thread
-from support.stories import story
+from support.results.limit_runs import channel, program, run_of, thread
+from support.results.stories import story
 
 from labkit.ledger import WorkerSetup
 from labkit.ledger.limits import Limits

@@ -4,7 +4,7 @@ import copy
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import scripted, simulated, took, uneven, workload
+from support.results.simulated_runs import scripted, simulated, took, uneven, workload
 
 from labkit.results.ranking.measures import (
     DROPPED,

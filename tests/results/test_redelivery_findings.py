@@ -1,7 +1,7 @@
 """An explanation finds why tasks went back to the queue or were repeated, with the exact tasks and workers."""
 
 import pytest
-from support.stories import found, story, tasks
+from support.results.stories import found, story, tasks
 
 from labkit.ledger.events import QUEUE_GONE, RELEASED
 from labkit.ledger.routing import QueueSettings

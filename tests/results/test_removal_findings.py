@@ -1,7 +1,7 @@
 """An explanation finds why tasks were lost, dead-lettered or kept, with the exact tasks and workers."""
 
 import pytest
-from support.stories import found, story, tasks
+from support.results.stories import found, story, tasks
 
 from labkit.ledger import Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE, QUEUE_GONE

@@ -4,7 +4,7 @@ import errno
 from pathlib import Path
 
 import pytest
-from support.error_messages import explains
+from support.base.error_messages import explains
 
 from labkit.errors import SavedRunError
 from labkit.results.saved_files import saved_folder

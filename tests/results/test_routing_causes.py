@@ -5,7 +5,7 @@ from random import Random
 
 import numpy as np
 import pytest
-from support.simulated_runs import fault, scripted, simulated, workload
+from support.results.simulated_runs import fault, scripted, simulated, workload
 
 from labkit import tasks
 from labkit.compare import Fault, simulate

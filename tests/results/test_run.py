@@ -5,9 +5,9 @@ import json
 
 import pytest
 from IPython.lib.pretty import pretty
-from support import tapped_runs
-from support.error_messages import explains
-from support.markup import parse, text_of
+from support.base.error_messages import explains
+from support.results import tapped_runs
+from support.results.markup import parse, text_of
 
 from labkit.errors import SavedRunError
 from labkit.ledger import Kind, Ledger

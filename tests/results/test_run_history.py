@@ -1,8 +1,8 @@
 """The course of a run, as the numbers that timelines and their titles are made from."""
 
 import pytest
-from support import tapped_runs
-from support.simulated_runs import scripted, workload
+from support.results import tapped_runs
+from support.results.simulated_runs import scripted, workload
 
 from labkit.ledger import Kind, Ledger
 from labkit.results.run_facts.facts import RunFacts

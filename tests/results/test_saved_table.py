@@ -3,8 +3,8 @@
 import math
 
 import pytest
-from support.error_messages import explains
-from support.simulated_runs import simulated, workload
+from support.base.error_messages import explains
+from support.results.simulated_runs import simulated, workload
 
 from labkit.compare import Comparison
 from labkit.errors import SavedRunError

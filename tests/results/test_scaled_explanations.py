@@ -1,7 +1,7 @@
 """Explanations and task histories don't blame the lab for what a scaler did."""
 
 import pytest
-from support.made_up_shifts import CRASHED, SIGTERM, graceful, returning
+from support.results.made_up_shifts import CRASHED, SIGTERM, graceful, returning
 
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.results.one_run.task_history import task_history

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from support.simulated_runs import fault, scripted, simulated, workload
+from support.results.simulated_runs import fault, scripted, simulated, workload
 
 from labkit.ledger import Kind
 from labkit.results import Comparison

@@ -4,8 +4,8 @@ import copy
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import fault, scripted, simulated, workload
-from support.stories import story
+from support.results.simulated_runs import fault, scripted, simulated, workload
+from support.results.stories import story
 
 from labkit.ledger import Kind, WorkerSetup
 from labkit.ledger.roster import Roster

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 from bs4 import BeautifulSoup
-from support import simulated_runs
-from support.simulated_runs import took
+from support.results import simulated_runs
+from support.results.simulated_runs import took
 
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.comparisons.comparison_layout import summary

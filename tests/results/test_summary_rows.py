@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 import pytest
-from support import simulated_runs
-from support.made_up_shifts import graceful, returning
-from support.simulated_runs import in_turns, scripted, simulated, took, workload
+from support.results import simulated_runs
+from support.results.made_up_shifts import graceful, returning
+from support.results.simulated_runs import in_turns, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
 from labkit.results.comparisons.comparison import Comparison, Result

@@ -1,8 +1,8 @@
 """An explanation finds what was unusual about a run's programs, and tells its findings in a fixed order."""
 
 import pytest
-from support.made_up_shifts import CRASHED, flapping, graceful
-from support.stories import QUEUE, found, story, tasks
+from support.results.made_up_shifts import CRASHED, flapping, graceful
+from support.results.stories import QUEUE, found, story, tasks
 
 from labkit.ledger import WorkerSetup
 from labkit.ledger.events import RETURNED_AT_ONCE

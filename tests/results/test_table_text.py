@@ -1,7 +1,7 @@
 """Tables keep their cells as they are, in a terminal and in a notebook."""
 
 import pytest
-from support.markup import cells_of, parse, text_of
+from support.results.markup import cells_of, parse, text_of
 
 from labkit.results.table_text import html_table, text_table
 

@@ -3,9 +3,9 @@
 import re
 
 import pytest
-from support import tapped_runs
-from support.error_messages import explains
-from support.markup import cells_of, parse, style_of, text_of
+from support.base.error_messages import explains
+from support.results import tapped_runs
+from support.results.markup import cells_of, parse, style_of, text_of
 
 from labkit import tasks
 from labkit.errors import UsageError

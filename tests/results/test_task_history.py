@@ -1,9 +1,9 @@
 """A task's history says of each event what it changed, and so never contradicts its outcome."""
 
 import pytest
-from support.error_messages import explains
-from support.markup import cells_of, parse, text_of
-from support.tapped_runs import ledger as foreign
+from support.base.error_messages import explains
+from support.results.markup import cells_of, parse, text_of
+from support.results.tapped_runs import ledger as foreign
 
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger, Outcome

@@ -1,7 +1,7 @@
 """Each task in a picture gets a place to click, which opens the task's history."""
 
 import pytest
-from support.markup import parse, style_of, text_of
+from support.results.markup import parse, style_of, text_of
 
 from labkit.ledger import Kind, Ledger
 from labkit.results.one_run.task_popups import task_popups

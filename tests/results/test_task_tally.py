@@ -3,7 +3,7 @@
 from collections import Counter
 
 import pytest
-from support.stories import story
+from support.results.stories import story
 
 from labkit.ledger import task_states as states
 from labkit.ledger.routing import QueueSettings

@@ -3,7 +3,7 @@
 from math import inf
 
 import pytest
-from support.stories import story, tasks
+from support.results.stories import story, tasks
 
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.events import QUEUE_GONE, WHICH_UNKNOWN

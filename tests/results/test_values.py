@@ -9,7 +9,7 @@ from dataclasses import replace
 import pandas as pd
 import pytest
 from IPython.lib.pretty import pretty
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 from labkit import Strategy, charts
 from labkit.compare import Comparison, Study, save, simulate, study

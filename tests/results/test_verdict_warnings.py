@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from support.simulated_runs import fault, scripted, simulated, took, workload
+from support.results.simulated_runs import fault, scripted, simulated, took, workload
 
 from labkit.ledger import Kind
 from labkit.results import Result

@@ -1,8 +1,8 @@
 """The evidence about what workers were doing, for runs whose times are exact."""
 
 import pytest
-from support.simulated_runs import fault, scripted, simulated, workload
-from support.stories import story
+from support.results.simulated_runs import fault, scripted, simulated, workload
+from support.results.stories import story
 
 from labkit.ledger import Kind
 from labkit.results.run_facts import worker_activity as activity

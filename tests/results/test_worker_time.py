@@ -1,8 +1,8 @@
 """How long workers were busy, absent and paused, and which attempts their exits cut short."""
 
 import pytest
-from support.simulated_runs import scripted, workload
-from support.tapped_runs import ledger as tapped
+from support.results.simulated_runs import scripted, workload
+from support.results.tapped_runs import ledger as tapped
 
 from labkit.ledger import Kind
 from labkit.results.run_facts import cost

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import psutil
 import pytest
-from support.checkouts import fake, small_checkout
-from support.terminal import BARE_PYTHON, ROOT, Program, variables
+from support.commands.terminal import BARE_PYTHON, ROOT, Program, variables
+from support.setup.checkouts import fake, small_checkout
 from support.waiting import until
 
 from labkit.setup import bootstrap, python_packages

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 import trustme
-from support.conda_mirror import ERLANG, RABBITMQ, archive, serving
-from support.fake_machine import forget_real_programs
-from support.servers import free_port
-from support.terminal import ROOT
+from support.base.servers import free_port
+from support.commands.terminal import ROOT
+from support.setup.conda_mirror import ERLANG, RABBITMQ, archive, serving
+from support.setup.fake_machine import forget_real_programs
 from support.waiting import PATIENCE, until
 
 from labkit.errors import SetupError

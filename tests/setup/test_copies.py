@@ -6,7 +6,7 @@ import subprocess
 
 import nbformat
 import pytest
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 from labkit.errors import SetupError, UsageError
 from labkit.setup.lesson_copies import FORMER_NAMES, NOTEBOOKS, Copies

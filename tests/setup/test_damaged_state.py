@@ -3,7 +3,7 @@
 import ssl
 
 import pytest
-from support.stub_node import stub_node
+from support.brokers.stub_node import stub_node
 
 from labkit.brokers import node_config
 from labkit.brokers.ports import ports_at

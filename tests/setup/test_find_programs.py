@@ -4,7 +4,7 @@ import sys
 
 import pytest
 from hypothesis import given, settings, strategies
-from support.fake_machine import add_erlang, downloaded, empty_machine, installed, node_with_data
+from support.setup.fake_machine import add_erlang, downloaded, empty_machine, installed, node_with_data
 
 from labkit.errors import BrokerNotInstalledError, BrokerTooOldError, UsageError
 from labkit.setup import find_erlang, find_programs, node_version

@@ -4,9 +4,9 @@ import sys
 from urllib.parse import urlsplit
 
 import pytest
-from support.fake_machine import node_with_data
-from support.stub_node import stub_node
-from support.terminal import ROOT, labkit
+from support.brokers.stub_node import stub_node
+from support.commands.terminal import ROOT, labkit
+from support.setup.fake_machine import node_with_data
 
 from labkit import brokers
 from labkit.brokers.private_broker import PrivateBroker

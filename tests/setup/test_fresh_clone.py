@@ -14,11 +14,12 @@ import nbformat
 import psutil
 import pytest
 import requests
-from support import any_jupyter, bytecode
-from support.checkouts import clone_as_it_is, pth_files_skipped
-from support.kernels import core
-from support.processes import dead, listening
-from support.terminal import BARE_PYTHON, Program, listen, variables
+from support.base.processes import dead, listening
+from support.browser import any_jupyter
+from support.commands.terminal import BARE_PYTHON, Program, listen, variables
+from support.notebooks.kernels import core
+from support.setup import bytecode
+from support.setup.checkouts import clone_as_it_is, pth_files_skipped
 from support.waiting import until
 
 from labkit.base import processes

@@ -10,10 +10,10 @@ from urllib.parse import quote
 from xml.etree import ElementTree
 
 import pytest
-from support import bytecode
-from support.checkouts import clone_as_it_is, pip_config
-from support.manual import block, blocks, page
-from support.terminal import BARE_PYTHON, ROOT, variables
+from support.commands.terminal import BARE_PYTHON, ROOT, variables
+from support.project.manual import block, blocks, page
+from support.setup import bytecode
+from support.setup.checkouts import clone_as_it_is, pip_config
 from support.waiting import until
 
 from labkit import __version__, management
@@ -92,7 +92,9 @@ def project(repository, ci_recipe, tmp_path_factory):
     """A project with the small package. Each test installs more than the one before."""
     project = Project(tmp_path_factory.mktemp("elsewhere"), repository)
     project.type(ci_recipe[0])
-    shutil.copy(ROOT / "tests" / "tools" / "judge" / "workers" / "main_thread.py", project.folder / "worker.py")
+    shutil.copy(
+        ROOT / "tests" / "tools" / "judge" / "workers" / "main_thread.py", project.folder / "worker.py"
+    )
     return project
 
 

@@ -14,12 +14,14 @@ from urllib.parse import urlsplit
 import nbformat
 import pytest
 from conftest import opened_page
-from support import anonymous_requests, bytecode, terminal
-from support import any_jupyter as jupyter
-from support.checkouts import clone_as_it_is, pip_config, pth_files_skipped
-from support.kernels import core
-from support.manual import block
-from support.terminal import ROOT, variables
+from support.browser import anonymous_requests
+from support.browser import any_jupyter as jupyter
+from support.commands import terminal
+from support.commands.terminal import ROOT, variables
+from support.notebooks.kernels import core
+from support.project.manual import block
+from support.setup import bytecode
+from support.setup.checkouts import clone_as_it_is, pip_config, pth_files_skipped
 
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.setup import conda_forge, find_programs, python_packages

@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from support.terminal import ROOT
+from support.commands.terminal import ROOT
 
 from labkit.setup import old_python
 

@@ -4,8 +4,8 @@ import sys
 from types import SimpleNamespace
 
 import pytest
-from support.checkouts import called, fake
-from support.fake_machine import downloaded, empty_machine, installed, node_with_data
+from support.setup.checkouts import called, fake
+from support.setup.fake_machine import downloaded, empty_machine, installed, node_with_data
 
 from labkit import Lab
 from labkit.commands.shared import arguments

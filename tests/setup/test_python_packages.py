@@ -11,9 +11,9 @@ import trustme
 from hypothesis import given
 from hypothesis import strategies as st
 from packaging.requirements import Requirement
-from support.checkouts import called, fake, pip_config
-from support.conda_mirror import serving
-from support.terminal import BARE_PYTHON
+from support.commands.terminal import BARE_PYTHON
+from support.setup.checkouts import called, fake, pip_config
+from support.setup.conda_mirror import serving
 
 from labkit.errors import SetupError
 from labkit.setup import bootstrap, debian, python_packages

@@ -7,7 +7,7 @@ import sys
 from types import SimpleNamespace
 
 import pytest
-from support.checkouts import called, fake
+from support.setup.checkouts import called, fake
 
 from labkit import brokers
 from labkit.brokers.compose_broker import ComposeBroker

@@ -10,9 +10,9 @@ import pika
 import pytest
 from jupyter_client import KernelManager
 from jupyter_client.kernelspec import KernelSpec
-from support.checkouts import pth_files_skipped
-from support.servers import free_port
-from support.terminal import ROOT, variables
+from support.base.servers import free_port
+from support.commands.terminal import ROOT, variables
+from support.setup.checkouts import pth_files_skipped
 from support.waiting import PATIENCE
 
 from labkit.brokers.ports import FIRST_PORTS

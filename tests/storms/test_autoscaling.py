@@ -6,10 +6,10 @@ from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
 import pytest
-from support import undecided
-from support.pairs import scaling
-from support.pairs.objections import Objection
-from support.pairs.recipe import flaky
+from support.compare.pairs import scaling
+from support.compare.pairs.objections import Objection
+from support.compare.pairs.recipe import flaky
+from support.runner import undecided
 
 from labkit import Lab
 from labkit.base.machine_load import LoadWatch

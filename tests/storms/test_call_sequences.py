@@ -12,7 +12,7 @@ import pika
 import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
-from support import logging_worker, witnesses
+from support.storms import logging_worker, witnesses
 from support.waiting import until
 
 from labkit import Lab, tasks

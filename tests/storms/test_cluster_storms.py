@@ -5,7 +5,7 @@ They run at night; tests/brokers/test_cluster.py kills the nodes one by one. Man
 """
 
 import pytest
-from support.cluster_storm import ClusterStorm
+from support.storms.cluster_storm import ClusterStorm
 from test_storms import outlast
 
 STORMS = 1

@@ -7,8 +7,8 @@ import threading
 from collections import Counter
 
 import pytest
-from support import fault_proofs
-from support.storm import DOT, Storm, left_over
+from support.storms import fault_proofs
+from support.storms.storm import DOT, Storm, left_over
 from support.waiting import until
 
 from labkit.lab import Lab

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pika
 import pytest
-from support.node_packages import install_amqplib
-from support.terminal import Program
+from support.commands.terminal import Program
+from support.setup.node_packages import install_amqplib
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import management

@@ -7,7 +7,7 @@ import threading
 import pika
 import pytest
 from pika import spec
-from support.amqp_talk import BROKER, CLIENT, Wire, ack, deliver, heard, hello, method, publish, subscribe
+from support.tap.amqp_talk import BROKER, CLIENT, Wire, ack, deliver, heard, hello, method, publish, subscribe
 from support.waiting import until
 
 from labkit.ledger import Closure, Kind, Ledger, Outcome

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pika import spec
-from support.amqp_talk import (
+from support.tap.amqp_talk import (
     BROKER,
     CLIENT,
     B,

@@ -11,7 +11,7 @@ import pika
 import psutil
 import pytest
 from pika.exceptions import AMQPConnectionError, ConnectionClosedByBroker, StreamLostError
-from support.amqp_talk import BROKER, CLIENT, Wire, hello
+from support.tap.amqp_talk import BROKER, CLIENT, Wire, hello
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.errors import UsageError

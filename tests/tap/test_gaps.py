@@ -8,8 +8,8 @@ import threading
 
 import pika
 import pytest
-from support.amqp_talk import BROKER, CLIENT, B, Wire, hello, method, publish
-from support.terminal import Program
+from support.commands.terminal import Program
+from support.tap.amqp_talk import BROKER, CLIENT, B, Wire, hello, method, publish
 from support.waiting import until
 
 from labkit import charts

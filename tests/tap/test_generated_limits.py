@@ -12,7 +12,7 @@ from collections import Counter
 
 import pika
 import pytest
-from support.limit_programs import LABELS, MAX_SHARED, LimitProgram
+from support.tap.limit_programs import LABELS, MAX_SHARED, LimitProgram
 from support.waiting import PATIENCE, until
 
 from labkit import tasks

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 from pika import spec
-from support.amqp_talk import BROKER, CLIENT, B, Wire, ack, deliver, hello, method, subscribe
+from support.tap.amqp_talk import BROKER, CLIENT, B, Wire, ack, deliver, hello, method, subscribe
 
 from labkit.ledger import Ledger
 from labkit.ledger.windows import window_of

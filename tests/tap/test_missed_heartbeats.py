@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pika
 import pytest
-from support.terminal import Program
+from support.commands.terminal import Program
 from support.waiting import until
 
 from labkit import charts

@@ -7,7 +7,7 @@ from contextlib import closing
 import pika
 import pytest
 from pika import spec
-from support.amqp_talk import BROKER, CLIENT, Wire, hello, method, publish
+from support.tap.amqp_talk import BROKER, CLIENT, Wire, hello, method, publish
 from support.waiting import until
 
 from labkit.ledger import Kind, Outcome

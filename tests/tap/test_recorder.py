@@ -7,7 +7,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 from pika import spec
-from support.amqp_talk import (
+from support.tap.amqp_talk import (
     BROKER,
     CLIENT,
     B,

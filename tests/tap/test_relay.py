@@ -11,8 +11,8 @@ import pika
 import pytest
 import trustme
 from pika import spec
-from support import coarse_clocks
-from support.amqp_talk import hello, method, turn
+from support.base import coarse_clocks
+from support.tap.amqp_talk import hello, method, turn
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.brokers.greeting import first_bytes

@@ -9,7 +9,7 @@ import pika
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.amqp_talk import BROKER, CLIENT, B, Q, Wire, ack, deliver, hello, method, publish, subscribe
+from support.tap.amqp_talk import BROKER, CLIENT, B, Q, Wire, ack, deliver, hello, method, publish, subscribe
 
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.tap import TappedConnection

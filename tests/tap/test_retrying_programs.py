@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from support.terminal import Program
+from support.commands.terminal import Program
 from support.waiting import until
 
 from labkit.ledger import Kind, ledger_file

@@ -2,7 +2,7 @@
 
 import pytest
 from pika import spec
-from support.amqp_talk import BROKER, CLIENT, ack, deliver, heard, hello, method, publish, subscribe
+from support.tap.amqp_talk import BROKER, CLIENT, ack, deliver, heard, hello, method, publish, subscribe
 from support.waiting import until
 
 from labkit.ledger import Outcome

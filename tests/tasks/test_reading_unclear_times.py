@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from support.simulated_runs import simulated, workload
+from support.results.simulated_runs import simulated, workload
 
 from labkit import tasks
 

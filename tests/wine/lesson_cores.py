@@ -4,7 +4,7 @@ from pathlib import Path
 
 import nbformat
 import pytest
-from support.kernels import client_of, core, kernel_of, problems, run
+from support.notebooks.kernels import client_of, core, kernel_of, problems, run
 
 from labkit.brokers import Broker
 from wine.selection import notebooks

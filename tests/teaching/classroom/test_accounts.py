@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pika
 import pytest
 from nbclient import NotebookClient
-from support.class_course import use_course
-from support.kernels import core, kernel_of, run
-from support.servers import free_port
+from support.base.servers import free_port
+from support.notebooks.kernels import core, kernel_of, run
+from support.teaching.class_course import use_course
 from support.waiting import until
 
 from labkit import management

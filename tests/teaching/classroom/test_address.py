@@ -18,9 +18,9 @@ import trustme
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
-from support.command_line import labkit_here
-from support.servers import Server, free_port, saying
-from support.terminal import Program
+from support.base.servers import Server, free_port, saying
+from support.commands.command_line import labkit_here
+from support.commands.terminal import Program
 from test_class import CLASS, JOINED, STARTED, run_as
 
 from labkit.commands.lessons import start_command

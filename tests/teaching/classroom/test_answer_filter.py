@@ -10,7 +10,7 @@ import nbformat
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.releases import ROOT, lessons, released
+from support.project.releases import ROOT, lessons, released
 
 from labkit import lesson
 from labkit.exercises import on_call

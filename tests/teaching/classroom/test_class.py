@@ -17,12 +17,12 @@ import pytest
 import requests
 import websocket
 from jupyter_client.session import Session
-from support import anonymous_requests
-from support.browsing import READY, run_all
-from support.command_line import labkit_here
-from support.courses import edit
-from support.servers import free_port
-from support.terminal import Program, labkit
+from support.base.servers import free_port
+from support.browser import anonymous_requests
+from support.browser.browsing import READY, run_all
+from support.commands.command_line import labkit_here
+from support.commands.terminal import Program, labkit
+from support.teaching.courses import edit
 from support.waiting import until
 
 from labkit.brokers.private_broker import PrivateBroker

@@ -10,8 +10,8 @@ import sys
 
 import pika
 import pytest
-from support.class_course import use_course
-from support.servers import free_port
+from support.base.servers import free_port
+from support.teaching.class_course import use_course
 from support.waiting import until
 
 from labkit import lesson, management

@@ -6,8 +6,8 @@ import json
 import random
 
 import pytest
-from support.class_course import use_course
-from support.command_line import labkit_here
+from support.commands.command_line import labkit_here
+from support.teaching.class_course import use_course
 
 from labkit.commands.teaching import class_command
 from labkit.teaching.classroom.results import Results

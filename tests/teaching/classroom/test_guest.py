@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from support.command_line import labkit_here
-from support.servers import Server, free_port, saying
+from support.base.servers import Server, free_port, saying
+from support.commands.command_line import labkit_here
 
 from labkit.base.ports import port_free
 from labkit.commands.lessons import start_command

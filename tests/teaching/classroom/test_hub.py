@@ -11,8 +11,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 import urllib3
-from support.servers import free_port
-from support.terminal import Program
+from support.base.servers import free_port
+from support.commands.terminal import Program
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.errors import SetupError

@@ -6,9 +6,9 @@ from urllib.parse import quote
 
 import pytest
 import requests
-from support import anonymous_requests
-from support.servers import free_port
-from support.terminal import Program
+from support.base.servers import free_port
+from support.browser import anonymous_requests
+from support.commands.terminal import Program
 from support.waiting import PATIENCE, until
 
 from labkit import management
@@ -61,7 +61,7 @@ def server(broker, root):
         "--no-browser",
         "--allow-root",
     ]
-    options = [f"--port={port}", "--ServerApp.jpserver_extensions=support.route_list=True"]
+    options = [f"--port={port}", "--ServerApp.jpserver_extensions=support.browser.route_list=True"]
     environment = {"JUPYTER_TOKEN": TOKEN, "PYTHONPATH": Path(__file__).parents[2], **VARIABLES}
     with Program(*command, *options, cwd=root, **environment):
         until(lambda: answers(address), "JupyterLab")

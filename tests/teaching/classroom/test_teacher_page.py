@@ -4,8 +4,8 @@ from pathlib import Path
 from urllib.parse import parse_qsl
 
 from playwright.sync_api import expect
-from support.accessibility import violations
-from support.browsing import READY
+from support.browser.accessibility import violations
+from support.browser.browsing import READY
 
 from labkit.teaching.classroom import dashboard, teacher_page
 from labkit.teaching.classroom.dashboard_markup import ANSWERS_STYLE

@@ -8,8 +8,8 @@ import pytest
 import urllib3
 from conftest import opened_page
 from playwright.sync_api import expect
-from support.accessibility import violations
-from support.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
+from support.browser.accessibility import violations
+from support.browser.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
 from support.waiting import until
 
 from labkit.commands.lessons import jupyter_servers, presentation

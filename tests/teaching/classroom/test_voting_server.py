@@ -14,8 +14,8 @@ from urllib.parse import urlsplit
 import psutil
 import pytest
 import urllib3
-from support.command_line import labkit_here
-from support.terminal import Program
+from support.commands.command_line import labkit_here
+from support.commands.terminal import Program
 from support.waiting import PATIENCE
 from tornado.httpclient import AsyncHTTPClient
 from tornado.testing import bind_unused_port

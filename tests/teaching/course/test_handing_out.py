@@ -7,9 +7,9 @@ from urllib.parse import unquote
 
 import nbformat
 import pytest
-from support.command_line import labkit_here
-from support.courses import course_in_use, edit
-from support.terminal import labkit
+from support.commands.command_line import labkit_here
+from support.commands.terminal import labkit
+from support.teaching.courses import course_in_use, edit
 
 from labkit.commands.lessons.start_command import inspect_course
 from labkit.errors import UsageError

@@ -2,7 +2,7 @@
 
 import nbformat
 import pytest
-from support.courses import course_in_use, edit
+from support.teaching.courses import course_in_use, edit
 
 from labkit.errors import UsageError
 from labkit.lesson.lesson_file import lesson_in

@@ -7,10 +7,10 @@ import shutil
 
 import nbformat
 import pytest
-from support.changed_lessons import YOUR_VERSION, Learner
-from support.courses import edit
-from support.kernels import client_of, kernel_of
-from support.terminal import labkit
+from support.commands.terminal import labkit
+from support.notebooks.changed_lessons import YOUR_VERSION, Learner
+from support.notebooks.kernels import client_of, kernel_of
+from support.teaching.courses import edit
 
 from labkit.setup.course_folder import COURSE_VARIABLE
 from labkit.teaching.course.new_course import create_course

@@ -7,7 +7,7 @@ from urllib.parse import unquote
 
 import nbformat
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output, new_raw_cell
-from support.terminal import labkit
+from support.commands.terminal import labkit
 
 from labkit.setup.course_folder import COURSE_VARIABLE
 from labkit.teaching.site import write_website

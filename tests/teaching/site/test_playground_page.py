@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import expect
-from support.accessibility import violations
+from support.browser.accessibility import violations
 
 from labkit import tasks
 from labkit.compare import SCENARIOS, STRATEGIES, RaceObserver, Strategy

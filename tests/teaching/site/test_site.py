@@ -8,10 +8,10 @@ from html.parser import HTMLParser
 from urllib.parse import unquote, urljoin, urlsplit
 
 import pytest
-from support.accessibility import violations
-from support.lessons import NOTEBOOKS
-from support.notebook_wording import notebook_wording
-from support.terminal import labkit
+from support.browser.accessibility import violations
+from support.commands.terminal import labkit
+from support.notebooks.lessons import NOTEBOOKS
+from support.teaching.notebook_wording import notebook_wording
 
 from labkit.compare import SCENARIOS
 from labkit.teaching.site import PLAYGROUND, public_names

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from nbformat.v4 import new_code_cell, new_output
-from support.lessons import FOLDER, NOTEBOOKS, named
-from support.notebook_wording import notebook_wording
+from support.notebooks.lessons import FOLDER, NOTEBOOKS, named
+from support.teaching.notebook_wording import notebook_wording
 
 from labkit.teaching.site import PLAYGROUND, with_example
 from labkit.teaching.site.build_machine import without_build_machine

@@ -1,4 +1,4 @@
-"""Record what a management API says about everything on its broker, for ``support.recorded_api`` to replay.
+"""Record what a management API says about everything on its broker, for ``support.tools.recorded_api`` to replay.
 
     python tests/tools/diagnosis/record_responses.py URL SECONDS FILE.json.xz
 

@@ -5,7 +5,15 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from support.simulated_api import STATISTICS_TICKS, TICK, Message, SimulatedSystem, Worker, channel, report
+from support.tools.simulated_api import (
+    STATISTICS_TICKS,
+    TICK,
+    Message,
+    SimulatedSystem,
+    Worker,
+    channel,
+    report,
+)
 
 from labkit.management.api_objects import DEFAULT_AGE
 from labkit.tools.diagnosis.queue_watch import QueueWatch

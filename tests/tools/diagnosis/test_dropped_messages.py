@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pika
 import pytest
-from support.simulated_api import channel as worker_channel
-from support.simulated_api import report
+from support.tools.simulated_api import channel as worker_channel
+from support.tools.simulated_api import report
 from support.waiting import until
 
 from labkit.management import Queue

@@ -7,7 +7,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from support.simulated_api import TICK, Message, SimulatedSystem, Worker, channel, report
+from support.tools.simulated_api import TICK, Message, SimulatedSystem, Worker, channel, report
 
 from labkit.management.api_objects import DEFAULT_AGE
 from labkit.tools.diagnosis.api_readers.reports import BrokerState

@@ -9,8 +9,8 @@ from typing import NamedTuple
 import nbformat
 import pika
 import pytest
-from support.default_broker import default_broker
-from support.terminal import Program
+from support.brokers.default_broker import default_broker
+from support.commands.terminal import Program
 from support.waiting import until
 
 from labkit import management

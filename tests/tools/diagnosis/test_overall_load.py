@@ -15,8 +15,8 @@ from collections import Counter
 from random import Random
 
 import pytest
-from support.recorded_api import recording, replay
-from support.several_queues import Queue, Worker, simulate
+from support.tools.recorded_api import recording, replay
+from support.tools.several_queues import Queue, Worker, simulate
 
 from labkit.loads.ownership import UNLISTED
 from labkit.loads.series import LoadSeries

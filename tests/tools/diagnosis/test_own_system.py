@@ -24,10 +24,10 @@ import pika
 import pytest
 import requests
 import trustme
-from support.command_line import labkit_here
-from support.default_broker import default_broker
-from support.node_packages import install_amqplib
-from support.terminal import Program
+from support.brokers.default_broker import default_broker
+from support.commands.command_line import labkit_here
+from support.commands.terminal import Program
+from support.setup.node_packages import install_amqplib
 from support.waiting import FOREVER, until
 
 from labkit import management

@@ -9,7 +9,7 @@ import itertools
 from types import SimpleNamespace
 
 import pytest
-from support.recorded_api import VERSIONS, recording, replay
+from support.tools.recorded_api import VERSIONS, recording, replay
 
 from labkit.tools.diagnosis.api_readers.reports import QueueId
 from labkit.tools.diagnosis.output import rendering, summary

@@ -1,7 +1,7 @@
 """The consumer timeout that a finding names is the one that RabbitMQ enforces."""
 
 import pytest
-from support.recorded_api import made_up_broker, replay
+from support.tools.recorded_api import made_up_broker, replay
 from support.waiting import until
 
 from labkit import management

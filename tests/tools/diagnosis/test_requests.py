@@ -8,9 +8,9 @@ from types import SimpleNamespace
 from urllib.parse import quote
 
 import pytest
-from support.command_line import labkit_here
-from support.recorded_api import RecordedApi, fake_api, made_up_broker
-from support.servers import Server, saying
+from support.base.servers import Server, saying
+from support.commands.command_line import labkit_here
+from support.tools.recorded_api import RecordedApi, fake_api, made_up_broker
 
 from labkit.errors import QueueMissingError
 from labkit.tools.diagnosis.api_readers.address import management_api

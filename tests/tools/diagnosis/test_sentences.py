@@ -5,7 +5,7 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from support.simulated_api import channel, report
+from support.tools.simulated_api import channel, report
 
 from labkit.management.api_objects import DEFAULT_AGE
 from labkit.tools.diagnosis.api_readers.reports import BrokerState, Holder

@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from support.counting import steps
-from support.recorded_api import made_up_broker, recording, replay
-from support.simulated_api import Message, SimulatedSystem, Worker, channel, report
+from support.tools.recorded_api import made_up_broker, recording, replay
+from support.tools.simulated_api import Message, SimulatedSystem, Worker, channel, report
 
 from labkit.loads.curve import Step
 from labkit.loads.series import LoadSeries

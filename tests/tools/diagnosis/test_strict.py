@@ -5,9 +5,9 @@ import math
 from types import SimpleNamespace
 
 import pytest
-from support.command_line import labkit_here
-from support.recorded_api import fake_api
-from support.servers import saying
+from support.base.servers import saying
+from support.commands.command_line import labkit_here
+from support.tools.recorded_api import fake_api
 
 from labkit.tools.diagnosis.sampler import QueueSampler
 

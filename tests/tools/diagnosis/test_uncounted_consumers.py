@@ -6,7 +6,7 @@ import socket
 import struct
 
 import pytest
-from support.recorded_api import RecordedApi, made_up_broker
+from support.tools.recorded_api import RecordedApi, made_up_broker
 from support.waiting import until
 
 from labkit.tools.diagnosis.api_readers.queue_reader import MAX_REREADS

@@ -7,8 +7,8 @@ from random import Random
 from types import SimpleNamespace
 
 import pytest
-from support.recorded_api import recording, replay
-from support.simulated_api import TICK, Message, SimulatedSystem, Worker
+from support.tools.recorded_api import recording, replay
+from support.tools.simulated_api import TICK, Message, SimulatedSystem, Worker
 
 from labkit.tools.diagnosis.output import report_files, summary
 from labkit.tools.diagnosis.output.chart import watch_chart

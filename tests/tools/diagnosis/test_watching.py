@@ -12,11 +12,11 @@ from urllib.parse import quote
 import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
-from support.command_line import labkit_here
-from support.load_picture import cells_at, drawn_at
-from support.recorded_api import NAMES, RecordedApi, fake_api, made_up_broker, recording, replay
-from support.servers import Server, saying
-from support.simulated_api import channel, report
+from support.base.servers import Server, saying
+from support.charts.load_picture import cells_at, drawn_at
+from support.commands.command_line import labkit_here
+from support.tools.recorded_api import NAMES, RecordedApi, fake_api, made_up_broker, recording, replay
+from support.tools.simulated_api import channel, report
 
 import labkit
 from labkit.errors import UsageError

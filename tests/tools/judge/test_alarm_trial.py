@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from support.releases import released
+from support.project.releases import released
 
 from labkit.base.paths import FILES
 from labkit.brokers.faults import can_alarm

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pika
 import pytest
-from support.needs import needs_program
+from support.runner.needs import needs_program
 from support.waiting import until
 
 from labkit.base.log import ignoring

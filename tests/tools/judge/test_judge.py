@@ -7,7 +7,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
-from support.threads import new_threads
+from support.runner.threads import new_threads
 
 from labkit import brokers, management
 from labkit.brokers.remote_broker import RemoteBroker

@@ -5,7 +5,7 @@ import sys
 import time
 
 import pytest
-from support import coarse_clocks
+from support.base import coarse_clocks
 from support.waiting import PATIENCE
 
 from labkit.errors import UsageError

@@ -10,8 +10,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from support.node_packages import install_amqplib
-from support.releases import code_cells
+from support.project.releases import code_cells
+from support.setup.node_packages import install_amqplib
 
 from labkit.base.paths import FILES
 from labkit.brokers.faults import can_alarm

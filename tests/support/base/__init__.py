@@ -1,0 +1,1 @@
+"""Stand-ins and checks for clocks, processes, servers, error messages and a busy computer."""

@@ -1,0 +1,1 @@
+"""Read charts and the animated picture back from their shapes and labels."""

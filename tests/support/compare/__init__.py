@@ -1,0 +1,1 @@
+"""Generated strategies, and a naive simulation to check the model against."""

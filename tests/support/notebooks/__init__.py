@@ -1,0 +1,1 @@
+"""Run the lessons, their programs and their exercises, and check what they show."""

@@ -1,0 +1,1 @@
+"""Read the project itself: its manual, its public API and its releases."""

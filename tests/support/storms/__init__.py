@@ -1,0 +1,1 @@
+"""Runs with random faults, and the witnesses that their records are checked against."""

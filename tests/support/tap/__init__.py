@@ -1,0 +1,1 @@
+"""AMQP traffic without a network, and generated pika programs."""

@@ -1,0 +1,1 @@
+"""Teachers' courses, and checks of the website's wording."""

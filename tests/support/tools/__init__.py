@@ -1,0 +1,1 @@
+"""Recorded and simulated management APIs, for the diagnosis."""
