@@ -1,0 +1,124 @@
+"""The trial ``alarm``: whom it warns, and where it refuses to raise an alarm."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from support.project.releases import released
+
+from labkit.base.paths import FILES
+from labkit.brokers.faults import can_alarm
+from labkit.brokers.remote_broker import RemoteBroker
+from labkit.errors import ResourceAlarmError
+from labkit.judge import TRIALS, Verdict, judge
+from labkit.tools.judge import failing_work
+from labkit.tools.judge.messages.sample_tasks import TaskSource
+from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
+from labkit.tools.judge.trials import DEFAULT_TRIALS, alarm_trial
+
+PRODUCTION_WORKER = "notebooks/production/worker.py"
+ONLY_CONSUMES = Path(__file__).parents[1] / "workers" / "main_thread.py"
+
+
+@pytest.fixture
+def own_broker(broker):
+    if not can_alarm(broker):
+        pytest.skip("This broker is not the lab's own.")
+    return broker
+
+
+@pytest.fixture
+def no_alarm(monkeypatch):
+    monkeypatch.setattr(alarm_trial, "memory_alarm", lambda *_: pytest.fail("The judge raised an alarm."))
+
+
+def finding_of(worker, broker):
+    (finding,) = judge(worker, ["alarm"], broker=broker, on_progress=str).findings
+    broker.wait_ready()  # raises ResourceAlarmError if the alarm is still on
+    return finding
+
+
+@pytest.mark.realtime
+@pytest.mark.timeout(300)
+def test_the_released_worker_is_warned_that_a_task_can_run_twice(own_broker, tmp_path, monkeypatch):
+    monkeypatch.setattr(
+        alarm_trial, "BLOCKED_SECONDS", 50.0
+    )  # for a busy machine; the worker gives up sooner
+    worker = tmp_path / "worker.py"
+    worker.write_text(released("f97ec51c", PRODUCTION_WORKER), encoding="utf-8")
+    finding = finding_of(worker, own_broker)
+    assert finding.verdict is Verdict.WARNING, finding
+    assert "old one was still open" in finding.what and "republished 1 task" in finding.what
+
+
+@pytest.mark.realtime
+@pytest.mark.timeout(300)
+def test_the_production_worker_waits_for_the_alarm_to_end(own_broker):
+    finding = finding_of(FILES / PRODUCTION_WORKER, own_broker)
+    assert finding.verdict is Verdict.PASSED and "weren't tested" not in finding.what, finding
+    assert finding.evidence["acknowledged"] == finding.evidence["tasks"] == 5
+    assert "redelivered" not in finding.evidence
+
+
+@pytest.mark.timeout(300)
+def test_an_interrupted_trial_ends_its_alarm(own_broker, monkeypatch):
+    def interrupt(*_):
+        with pytest.raises(ResourceAlarmError):
+            own_broker.wait_ready()
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(alarm_trial, "_will_not_publish", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        finding_of(ONLY_CONSUMES, own_broker)
+    own_broker.wait_ready()
+
+
+def test_a_broker_that_was_given_by_its_url_gets_no_alarm(broker, no_alarm):
+    finding = finding_of(ONLY_CONSUMES, RemoteBroker(broker.amqp_url, broker.management_url))
+    assert finding.verdict is Verdict.LEFT_OUT and broker.address() in finding.what, finding
+
+
+def test_a_broker_with_another_judges_trial_gets_no_alarm(own_broker, no_alarm):
+    other = TrialQueue(own_broker, "kill", None, KnownQueue())
+    try:
+        finding = finding_of(ONLY_CONSUMES, own_broker)
+    finally:
+        other.close([])
+    assert finding.verdict is Verdict.LEFT_OUT and "Another judge" in finding.what, finding
+
+
+def test_only_the_alarm_has_to_be_asked_for():
+    assert set(TRIALS) - set(DEFAULT_TRIALS) == {"alarm"}
+
+
+COUNTS_DOTS = """
+import sys, time
+
+def work(body):
+    time.sleep(body.count(b".") / 1000)
+
+time.sleep(0)
+for line in sys.stdin.buffer:
+    try:
+        work(line)
+        print("done")
+    except RuntimeError:
+        time.sleep(0)
+        print("failed")
+"""
+
+
+def test_only_the_impossible_task_fails_in_a_worker_that_counts_dots(tmp_path):
+    (tmp_path / "sitecustomize.py").write_text("print('customized')", encoding="utf-8")
+    source = TaskSource()
+    bodies = [source.impossible().body, source.make(1, 0.3)[0].body, b"no dots"]
+    folders = os.pathsep.join([str(Path(failing_work.__file__).parent), str(tmp_path)])
+    worker = subprocess.run(
+        [sys.executable, "-c", COUNTS_DOTS],
+        input=b"\n".join(bodies),
+        env=os.environ | {"PYTHONPATH": folders},
+        capture_output=True,
+    )
+    assert worker.stdout.split() == [b"customized", b"failed", b"done", b"done"], worker.stderr
