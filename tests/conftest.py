@@ -163,7 +163,7 @@ def rabbitmq():
 
 @pytest.fixture(scope="session")
 def installation():
-    """Declare that a test installs packages or programs (support/runner/needs.py). All of them share one download of uv."""
+    """Declare that a test installs packages or programs (support/runner/needs.py). They share uv's download."""
     try:
         with bootstrap.exclusive_lock():
             python_packages.prepare_uv()

@@ -10,7 +10,7 @@ from labkit.bench.results import Measure, Section
 from labkit.errors import LabError
 from labkit.judge import Verdict, judge
 from labkit.lab import Lab
-from labkit.tools.judge.trials import DEFAULT_TRIALS
+from labkit.tools.judge.trials.catalog import DEFAULT_TRIALS
 
 WORKER = FILES / "notebooks" / "production" / "worker.py"
 MAX_ROUNDS = 3

@@ -331,6 +331,10 @@ NAMES = {
     "labkit.live.state.observations": {"QueueSettings": "DeclaredQueue"},
     "labkit.loads": {"Meter": "RunningTotal"},
     "labkit.panels.experiment": {"Setting": "Control", "Experiment": "PanelExperiment"},
+    "labkit.tools.judge.trials": {
+        name: f"labkit.tools.judge.trials.catalog:{name}"
+        for name in ("DEFAULT_TRIALS", "TIMING", "TRIALS", "Trial", "is_allowed")
+    },
     "labkit.tools.plan.broker_check": {"HasExperiments": "Lab"},
     "labkit.tools.plan.strategy_check": {"Reading": "CheckedMeasure"},
     "labkit.tools.plan.strategy_trials": {"Trial": "StrategyTrial"},

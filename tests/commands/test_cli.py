@@ -36,7 +36,7 @@ def test_help_lists_every_command_once_and_begins_with_the_learners(capsys):
         cli.main(["--help"])
     groups = re.findall(r"^for (.+):\n((?:  .+\n)+)", capsys.readouterr().out, re.M)
     lines = [line for _, group in groups for line in group.splitlines()]
-    modules = (ROOT / "labkit" / "commands").glob("*_command.py")
+    modules = (ROOT / "labkit" / "commands").rglob("*_command.py")
     assert sorted(f"{line.split()[0]}_command" for line in lines) == sorted(path.stem for path in modules)
     assert (groups[0][0], lines[0].split()[0]) == ("learners", "start")
     assert max(map(len, lines)) <= cli.HELP_WIDTH

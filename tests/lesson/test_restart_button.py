@@ -1,4 +1,4 @@
-"""When a failed cell offers to restart RabbitMQ. tests/notebooks/presenting/test_lecture_hall.py restarts a real broker."""
+"""When a failed cell offers to restart RabbitMQ. test_lecture_hall.py restarts a real broker."""
 
 from unittest.mock import Mock
 

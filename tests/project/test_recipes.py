@@ -45,7 +45,7 @@ COMMANDS_RUN_ELSEWHERE = {
     "site": "teaching/site/test_site.py",
     "start": "commands/lessons/test_start.py",
     "tap": "commands/tap/test_tap.py",
-    "test": "test_unit_run.py",
+    "test": "project/test_unit_run.py",
     "worker": "commands/send_and_worker/test_terminals.py",
 }
 COMMAND = re.compile(r"^(?:\$ )?(?:\w+=\S+ )*(?:(?:py|python3?) -m )?labkit\b(.*)", re.MULTILINE)

@@ -25,7 +25,7 @@ import pathlib, pytest
 pytest.register_assert_rewrite("support")
 from support import durations
 durations.FILE = pathlib.Path("durations.json")
-pytest_plugins = ["support.runner.durations", "support.runner.parallel", "support.runner.selection", "support.runner.undecided"]
+pytest_plugins = [f"support.runner.{name}" for name in ("durations", "parallel", "selection", "undecided")]
 
 def pytest_addoption(parser):
     parser.addoption("--storms")

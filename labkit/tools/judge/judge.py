@@ -21,7 +21,7 @@ from labkit.tools.judge.message_sources.task_options import TaskOptions
 from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
 from labkit.tools.judge.running.trial_runner import NotConsumingError, TrialRunner
 from labkit.tools.judge.trial_schedule import finding, run_trials
-from labkit.tools.judge.trials import DEFAULT_TRIALS, TRIALS, is_allowed
+from labkit.tools.judge.trials.catalog import DEFAULT_TRIALS, TRIALS, is_allowed
 from labkit.tools.judge.verdicts import not_shown
 
 ARGUMENTS = "{name} {queue}"  # a program's arguments by default

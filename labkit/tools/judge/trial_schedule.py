@@ -16,8 +16,8 @@ from labkit.tools.judge.observing.unfinished import DecidedError
 from labkit.tools.judge.running.tapped_program import QUOTATION
 from labkit.tools.judge.running.task_log import TriedTask
 from labkit.tools.judge.running.trial_runner import IncompleteEvidenceError, NothingTriedError, TrialRunner
-from labkit.tools.judge.trials import TIMING, TRIALS
 from labkit.tools.judge.trials.ack_timing import AckTiming, measure_ack_timing, result_given_timing
+from labkit.tools.judge.trials.catalog import TIMING, TRIALS
 from labkit.tools.judge.verdicts import TrialResult, Verdict, not_shown
 
 PARALLEL_TRIALS = max(4, 3 * (os.cpu_count() or 1))  # they mostly wait

@@ -84,7 +84,7 @@ def _install_erlang(folder: Path) -> None:
     for library in (*python.glob("python3*.dll"), *python.glob("vcruntime*.dll")):
         shutil.copy(library, folder)
     (folder / "sitecustomize.py").write_text(SITE_CUSTOMIZE, encoding="ascii")
-    search_path = [python / "Lib", python / "DLLs", Path(__file__).parents[1], folder, "import site"]
+    search_path = [python / "Lib", python / "DLLs", Path(__file__).parent, folder, "import site"]
     for name in ("erl", "epmd"):
         shutil.copy(python / "python.exe", folder / f"{name}.exe")
         (folder / f"{name}._pth").write_text("\n".join(map(str, search_path)), encoding="utf-8")

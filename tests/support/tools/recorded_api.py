@@ -1,4 +1,4 @@
-"""Replay a recording of a real management API (tests/tools/diagnosis/record_responses.py), with its paging and its filters."""
+"""Replay a recording of a real management API (see record_responses.py), with its paging and its filters."""
 
 import functools
 import json

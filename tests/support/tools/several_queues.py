@@ -1,4 +1,4 @@
-"""Simulate workers that each consume from several queues, as a recording for ``support.tools.recorded_api`` to replay."""
+"""Simulate workers that each consume from several queues, as a recording for ``recorded_api`` to replay."""
 
 from collections import Counter, deque
 from dataclasses import dataclass, field

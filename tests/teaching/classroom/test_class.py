@@ -129,7 +129,7 @@ JSON({{
     "broker": kind,
     "other files": [file for file in files if not file.startswith(os.environ["HOME"])],
     "log": os.readlink(f"/proc/{{os.getppid()}}/fd/2"),
-    "servers": sum("labkit.teaching.classroom.member_server" in process.cmdline()[:3] for process in psutil.process_iter()),
+    "servers": sum("member_server" in " ".join(process.cmdline()[:3]) for process in psutil.process_iter()),
 }})
 """
 

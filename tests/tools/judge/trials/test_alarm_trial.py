@@ -16,7 +16,8 @@ from labkit.judge import TRIALS, Verdict, judge
 from labkit.tools.judge import failing_work
 from labkit.tools.judge.messages.sample_tasks import TaskSource
 from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
-from labkit.tools.judge.trials import DEFAULT_TRIALS, alarm_trial
+from labkit.tools.judge.trials import alarm_trial
+from labkit.tools.judge.trials.catalog import DEFAULT_TRIALS
 
 PRODUCTION_WORKER = "notebooks/production/worker.py"
 ONLY_CONSUMES = Path(__file__).parents[1] / "workers" / "main_thread.py"
