@@ -39,7 +39,7 @@ def classes():
     modules = [importlib.import_module("labkit.errors")]
     for part in PARTS:
         package = importlib.import_module(f"labkit.{part}")
-        for module in pkgutil.iter_modules(package.__path__, f"labkit.{part}."):
+        for module in pkgutil.walk_packages(package.__path__, f"labkit.{part}."):
             modules.append(importlib.import_module(module.name))
     members = [member for module in modules for _, member in inspect.getmembers(module, inspect.isclass)]
     return {member for member in members if member.__module__.startswith("labkit.")}

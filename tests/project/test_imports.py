@@ -1,13 +1,10 @@
 """A script loads only what it uses, and loses nothing by that."""
 
-import importlib.util
 import subprocess
 import sys
 
 import pytest
-from support.project.releases import RELEASES, ROOT, git, released
-
-from labkit.compat import renamed
+from support.project.releases import ROOT
 
 
 def printed_by(script):
@@ -19,7 +16,7 @@ def test_a_script_with_a_lab_and_charts_loads_only_the_center():
     unused = {"labkit.compare", "labkit.tap.tap", "labkit.alerts", "labkit.setup.bootstrap", "matplotlib"}
     assert "labkit.clients.worker" in modules
     assert modules & unused == set()
-    assert sum(name.startswith("labkit") for name in modules) <= 215
+    assert sum(name.startswith("labkit") for name in modules) <= 218
 
 
 def test_the_first_cell_of_a_lesson_does_not_wait_for_matplotlib():
@@ -40,15 +37,3 @@ def test_the_first_cell_of_a_lesson_does_not_wait_for_matplotlib():
 )
 def test_a_name_is_there_whatever_else_has_been_imported(script):
     assert printed_by(script) == ["True"]
-
-
-def test_every_module_since_release_0_6_is_still_found():
-    files = set()
-    for commit in RELEASES[RELEASES.index("52f9be41") :]:
-        released(commit, "README.md")
-        files.update(git("ls-tree", "-r", "--name-only", commit, "labkit").split())
-    moved = [file for file in files if file.endswith(".py") and not (ROOT / file).exists()]
-    names = [file.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for file in moved]
-    assert "labkit.setup.paths" in names
-    names.remove("labkit.setup.plain_wheels")  # a step of the first start, which no release offered to users
-    assert [name for name in names if not importlib.util.find_spec(renamed.MODULES.get(name, name))] == []

@@ -52,7 +52,8 @@ def test_eslint_finds_nothing(problems):
 def test_exactly_the_newer_files_are_checked(problems):
     released(LAST_UNCHECKED_RELEASE, "README.md")  # skips the test in a copy without the history
     older_files = git("ls-tree", "-r", "--name-only", LAST_UNCHECKED_RELEASE).splitlines()
-    assert problems.keys() == scripts() - set(map(Path, older_files))
+    older_endings = {Path(file).parts[-2:] for file in older_files}  # their folders may have moved
+    assert problems.keys() == {script for script in scripts() if script.parts[-2:] not in older_endings}
 
 
 def test_a_mistake_in_a_new_file_is_found(eslint):

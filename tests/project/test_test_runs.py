@@ -23,7 +23,7 @@ from labkit.setup import bootstrap, python_packages
 CONFTEST = """
 import pathlib, pytest
 pytest.register_assert_rewrite("support")
-from support import durations
+from support.runner import durations
 durations.FILE = pathlib.Path("durations.json")
 pytest_plugins = [f"support.runner.{name}" for name in ("durations", "parallel", "selection", "undecided")]
 
@@ -42,7 +42,7 @@ def attempt(request, worker_id):
 """
 UNDECIDED_TESTS = f"""
 import pytest
-from support import undecided
+from support.runner import undecided
 
 @pytest.fixture
 def bad_teardown():
@@ -69,7 +69,7 @@ def test_fails_alone(attempt):
     undecided.note("the race")
 """
 STORM_TESTS = """
-from support import undecided
+from support.runner import undecided
 
 def pytest_generate_tests(metafunc):
     metafunc.parametrize("seed", range(int(metafunc.config.option.storms or 1)))

@@ -54,6 +54,11 @@ SAVED = {
     "comparison-0.8/2-random": ({"worker-1": 4, "worker-2": 7}, {"published": 12, "done": 11, "waiting": 1}),
     "comparison-0.8.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
     "comparison-0.8.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
+    "comparison-0.9/1-prefetch-1": ({"worker-1": 6, "worker-2": 6}, {"published": 12, "done": 12}),
+    "comparison-0.9/2-autoscale-1-to-3": (
+        {"worker-1": 7, "worker-2": 3, "worker-3": 2},
+        {"published": 12, "done": 12},
+    ),
     "comparison-0.9.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
     "comparison-0.9.0/2-autoscale-1-to-3": (
         {"worker-1": 3, "worker-2": 2, "worker-3": 3},
@@ -102,7 +107,7 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
     assert_same_numbers(before, now)
 
 
-@pytest.mark.parametrize("release", ["0.6", "0.7", "0.8", "0.8.0", "0.9.0"])
+@pytest.mark.parametrize("release", ["0.6", "0.7", "0.8", "0.8.0", "0.9", "0.9.0"])
 def test_a_comparison_of_a_release_opens_with_the_same_table(release, tmp_path):
     folder = FOLDER / f"comparison-{release}"
     results = saved_comparison.read(folder).results
@@ -136,7 +141,7 @@ def test_the_settings_of_a_saved_comparison_still_produce_its_program(folder):
     assert saved.settings.code(saved.happened) == (folder / "program.py").read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize(("release", "has_seeds"), [("0.7", False), ("0.8", True)])
+@pytest.mark.parametrize(("release", "has_seeds"), [("0.7", False), ("0.8", True), ("0.9", True)])
 def test_a_study_of_a_release_opens_with_the_same_table(release, has_seeds, tmp_path):
     folder = FOLDER / f"study-{release}"
     study = Study.load(folder)

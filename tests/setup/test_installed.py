@@ -37,7 +37,7 @@ LEFTOVERS = [
     "labkit/__pycache__/log.cpython-311.pyc",
 ]
 TEST_ONE_LESSON = """import runpy
-from labkit.commands import lesson_check
+from labkit.commands.checks import lesson_check
 lesson_check.CORE_LESSONS = ("02",)
 runpy.run_module("labkit", run_name="__main__")"""
 

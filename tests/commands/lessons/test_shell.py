@@ -170,7 +170,8 @@ def test_celery_can_use_the_address_of_a_broker_with_an_authority_of_its_own(tmp
 def test_ctrl_c_does_not_close_the_shell_on_windows():
     """There the shell is a child of ``labkit shell``, and the console sends Ctrl-C to both."""
     code = """import signal, sys, types
-from labkit.commands import cli, shell_command
+from labkit.commands import cli
+from labkit.commands.lessons import shell_command
 signal.signal(signal.SIGINT, signal.default_int_handler)
 shell_command.sys = types.SimpleNamespace(platform="win32")
 shell_command.broker_address = dict

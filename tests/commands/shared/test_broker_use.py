@@ -11,7 +11,7 @@ from labkit.commands.shared import arguments
 # Python handles a signal that arrives just before a sleep only after that sleep, so each one is short.
 COMMAND = """
 import time
-from labkit.commands import arguments
+from labkit.commands.shared import arguments
 with arguments.broker_meanwhile():
     print("ready", flush=True)
     while True:

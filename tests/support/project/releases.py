@@ -16,7 +16,17 @@ import pytest
 from labkit.lesson.kept_programs import keep
 
 ROOT = Path(__file__).parents[3]
-RELEASES = ("3363bc8", "f10d172", "db893c2", "012149a", "f97ec51c", "52f9be41", "634a50d2", "b42f82c3")
+RELEASES = (
+    "3363bc8",
+    "f10d172",
+    "db893c2",
+    "012149a",
+    "f97ec51c",
+    "52f9be41",
+    "634a50d2",
+    "b42f82c3",
+    "815ec6cf",
+)
 WRITES, KEEPS = "%%writefile ", "%%keep "
 
 
