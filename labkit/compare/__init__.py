@@ -6,11 +6,9 @@ same kind of result without a broker, for workloads that are too long to run, an
 across seeds and across the values of one setting.
 """
 
-# `planning` validates a comparison, `race` runs it with one `lane` per strategy, and `measurement` scores each run.
+# `compare` takes `strategies` and a scenario through `preparation` and then `racing`, with `fault_injection` alongside.
+# `simulation` takes them through the `model` instead, and `studies` repeats either.
 # `support` says which settings take effect where.
-# `model` predicts a run, for the estimate in a plan and for `simulation`.
-# `scaling` lets a lane's number of workers follow its queue.
-# `worker_pool` starts a lane's workers. `fault_clock` decides when a fault happens, and `fault_targets` applies it.
 
 from typing import TYPE_CHECKING
 

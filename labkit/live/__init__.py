@@ -7,8 +7,8 @@ All three show a comparison as a race, with one lane per strategy. To embed a ra
 ``race_html`` in a page.
 """
 
-# Worker threads only append to the ledger. One thread reads the new events (run_state), describes each moment as a
-# scene (picture), and hands it to the notebook or the terminal (display). The scripts in front/ lay the scenes out and
+# Worker threads only append to the ledger. One thread reads the new events (state/), describes each moment as a scene
+# (scenes/), and hands it to the notebook or the terminal (display). The scripts in front/ lay the scenes out and
 # animate them.
 
 from labkit.live.html_player import export, race_films, race_html

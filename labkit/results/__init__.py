@@ -1,5 +1,8 @@
 """The results of experiments: finished runs, comparisons of strategies, and tables of both."""
 
+# A record's `run_facts` are the base of everything else. From them come the `explanation` of `one_run`, and for
+# `comparisons` the `ranking`, the `verdict_causes` and the `verdict_wording`. `curves` has the results of studies.
+
 from typing import TYPE_CHECKING
 
 from labkit.base.lazy import lazy_attributes

@@ -98,3 +98,19 @@ def test_the_path_of_a_task_names_code_that_is_in_the_linked_files():
     for name, file in steps:
         defined = re.findall(r"(?:class|def) (\w+)", (ROOT / file).read_text("utf-8"))
         assert set(name.split(".")) <= set(defined), name
+
+
+def test_the_map_of_the_folders_matches_the_package():
+    page = (ROOT / "docs" / "architecture.md").read_text("utf-8")
+    tree = re.search(r"^labkit/$(.*?)^```", page, re.MULTILINE | re.DOTALL)[1]
+    drawn = set()
+    for indent, names in re.findall(r"^( +)((?:\w+/ *)+)", tree, re.MULTILINE):
+        if len(indent) == 2:
+            package = ROOT / "labkit" / names.strip()
+            drawn.add(package)
+        else:
+            drawn.update(package / name for name in names.split())
+    subdivided = {folder.parent for folder in drawn}
+    packages = {file.parent for folder in subdivided for file in folder.glob("*/__init__.py")}
+    assert packages - drawn == set()
+    assert [folder for folder in drawn if not folder.is_dir()] == []
