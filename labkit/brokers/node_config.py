@@ -1,6 +1,6 @@
 """Write the configuration of a private broker, and build the environment that keeps it apart from any other RabbitMQ.
 
-``compose.yaml`` and ``labkit/teaching/classroom/kubernetes/broker.yaml`` repeat these settings.
+``compose.yaml`` and ``labkit/classroom/kubernetes/broker.yaml`` repeat these settings.
 ``tests/brokers/test_configurations_agree.py`` compares the three, and lists the deliberate differences.
 """
 

@@ -68,7 +68,7 @@ def compose_settings(service):
 
 
 def kubernetes_settings():
-    rabbitmq = read("labkit/teaching/classroom/kubernetes/broker.yaml")["spec"]["rabbitmq"]
+    rabbitmq = read("labkit/classroom/kubernetes/broker.yaml")["spec"]["rabbitmq"]
     return settings(rabbitmq["additionalConfig"], rabbitmq["advancedConfig"], rabbitmq["additionalPlugins"])
 
 
@@ -100,6 +100,6 @@ def test_every_listed_difference_is_about_a_setting_that_exists():
 def test_docker_and_kubernetes_run_the_same_image():
     assert with_defaults(read("compose.yaml")["x-rabbitmq"]["image"]) == compose_broker.DEFAULT_IMAGE
     assert (
-        read("labkit/teaching/classroom/kubernetes/broker.yaml")["spec"]["image"]
+        read("labkit/classroom/kubernetes/broker.yaml")["spec"]["image"]
         == compose_broker.DEFAULT_IMAGE
     )

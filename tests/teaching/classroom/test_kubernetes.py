@@ -24,7 +24,7 @@ def read(path):
 
 @pytest.fixture
 def values():
-    return yaml.safe_load(read("labkit/teaching/classroom/kubernetes/hub.yaml"))
+    return yaml.safe_load(read("labkit/classroom/kubernetes/hub.yaml"))
 
 
 @pytest.fixture
