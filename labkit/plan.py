@@ -11,7 +11,8 @@ Example:
     3
 """
 
-from labkit.tools.plan.broker_check import Checked, check, waited
+from labkit.compare.model_check.retiming import waited
+from labkit.tools.plan.broker_check import Checked, check
 from labkit.tools.plan.plan import Plan, plan
 from labkit.tools.plan.strategy_check import StrategyCheck
 from labkit.tools.plan.strategy_option import StrategyOption

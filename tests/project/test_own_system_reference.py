@@ -15,6 +15,7 @@ from support.tools.recorded_api import recording, replay
 from labkit import tasks
 from labkit.alerts import rules
 from labkit.alerts.queue_activity import FAMILIES
+from labkit.compare.model_check import agreement, trial_race
 from labkit.exercises.lesson_08.real_prometheus import rule_file
 from labkit.judge import TRIALS, Finding, Judgement, Verdict
 from labkit.plan import plan
@@ -29,7 +30,7 @@ from labkit.tools.diagnosis.symptoms.findings import Problem
 from labkit.tools.judge.messages import task_file
 from labkit.tools.judge.running import task_log, trial_runner
 from labkit.tools.judge.trials import alarm_trial, deadly_task, fault_trials, hanging_task, stop_trials
-from labkit.tools.plan import broker_check, recommendation, strategy_check, stretch, worker_counts
+from labkit.tools.plan import broker_check, recommendation, stretch, worker_counts
 
 JUDGE = "judge-trials.md"
 PLAN = "workload-files.md"
@@ -55,11 +56,11 @@ THRESHOLDS = {
         f"up to {recommendation.NEGLIGIBLE:.0%} of the target's time",
         f"more than {worker_counts.SAFE_TO_HOLD / 60:g} minutes",
         f"more than {worker_counts.MAX_STAND_INS:.0%} of the tasks",
-        f"more than {broker_check.MAX_LONGER:.0%} longer",
+        f"more than {agreement.MAX_LONGER:.0%} longer",
         f"| {broker_check.MAX_WORKERS}; a larger plan isn't checked | {stretch.MAX_WORKERS} per strategy",
         f"within {measures.WAIT_95.noise:.0%} of the prediction ({measures.TOTAL_TIME.noise:.0%} for",
         f"within {measures.NOISE_SECONDS:g} s",
-        f"or {strategy_check.JITTER * 1000:g} ms more",
+        f"or {trial_race.JITTER * 1000:g} ms more",
     ],
     LOADS: [
         f"takes at least {diagnosis.MIN_WATCH:g} seconds",

@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from labkit.compare.compare import compare
-from labkit.compare.preparation.planning import MIN_SPED_UP, ComparisonPlan, plan_comparison
-from labkit.compare.simulation import predicted
+from labkit.compare.model_check.agreement import disturbance, was_busy
+from labkit.compare.model_check.trial_race import TrialRace
+from labkit.compare.preparation.planning import MIN_SPED_UP
 from labkit.compare.studies.design import Design, Setup
 from labkit.compare.studies.running import RACE_OVERHEAD, Progress
 from labkit.compare.studies.sampling import samples_of, simulate_setup
@@ -39,13 +39,14 @@ class ShortRace(NamedTuple):
 
     position: int
     setup: Setup
-    plan: ComparisonPlan
+    trial: TrialRace
     is_whole: bool
 
     @property
     def seconds(self) -> float:
         """About how long the race takes."""
-        return self.plan.seconds + RACE_OVERHEAD * (1 if self.plan.races else len(self.plan.entries))
+        plan = self.trial.plan
+        return plan.seconds + RACE_OVERHEAD * (1 if plan.races else len(plan.entries))
 
 
 def checked(
@@ -58,21 +59,20 @@ def checked(
     column = curves.quantity.column
     for number, race in enumerate(races):
         progress(number, len(races))
-        arguments = {**race.setup.arguments(), **options, "speed_up": race.plan.speed_up}
         try:
-            comparison = compare(lab, **arguments, loads=False, on_progress=lambda _: None)
+            comparison = race.trial.run(lab)
         except (UsageError, WaitTimeoutError) as error:
             notes.append(f"A race to check the model failed. {error.what}")
             continue
-        if any(result.facts.was_busy for result in comparison):
+        if was_busy(comparison):
             notes.append("Other programs kept this computer busy, which may have slowed the races down.")
-        if any(result.missing or result.redelivered or result.facts.faults for result in comparison):
+        if disturbance(comparison):
             notes.append("A race to check the model was disturbed by a fault, and was left out.")
             continue
         is_comparable = race.is_whole or not curves.quantity.grows_with_tasks
         if not is_comparable:
             notes.append("A race of only a part of the tasks has no dot, because the curves show totals.")
-        pairs = zip(samples_of(comparison), samples_of(predicted(race.plan)), strict=True)
+        pairs = zip(samples_of(comparison), samples_of(race.trial.predict()), strict=True)
         dots += [
             Dot(race.position, strategy, broker[column], model[column], len(race.setup.tasks), is_comparable)
             for strategy, (broker, model) in enumerate(pairs)
@@ -130,7 +130,8 @@ def _short_race(
     count = min(len(setup.tasks), MAX_TASKS)
 
     def race_of(stretch: Setup) -> ShortRace:
-        plan = plan_comparison(**stretch.arguments(), **options, overhead=stretch.overhead)
+        trial = TrialRace({**stretch.arguments(), **options}, overhead=stretch.overhead)
+        plan = trial.plan
         # A total can only be drawn for all the tasks, which is worth some more overhead.
         shortest = (
             SHORTEST_TASK if curves.quantity.grows_with_tasks and plan.seconds > seconds else USUAL_TASK
@@ -138,10 +139,8 @@ def _short_race(
         speed_up = min(float(f"{task_seconds / shortest:.1g}"), plan.max_speed_up)
         reads_api = any(strategy.loads == "api" for strategy in setup.strategies)
         if speed_up > 1 and not reads_api and "speed_up" not in options:
-            plan = plan_comparison(
-                **stretch.arguments(), **options, overhead=stretch.overhead, speed_up=speed_up
-            )
-        return ShortRace(position, stretch, plan, len(stretch.tasks) == len(setup.tasks))
+            trial = trial.with_arguments(speed_up=speed_up)
+        return ShortRace(position, stretch, trial, len(stretch.tasks) == len(setup.tasks))
 
     while count >= min(MIN_TASKS, len(setup.tasks)):
         try:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections import defaultdict
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import overload
 
@@ -12,15 +10,14 @@ import numpy as np
 
 from labkit.base import checks
 from labkit.base.words import duration, plural
-from labkit.compare.model.dispatch import dispatch
 from labkit.compare.model.topology import ModelTopology
-from labkit.compare.turns import check_room
+from labkit.compare.model_check.agreement import MAX_LONGER
+from labkit.compare.model_check.retiming import retimed_waits
+from labkit.compare.model_check.trial_race import TrialRace
+from labkit.compare.strategies.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.lab import Lab
-from labkit.ledger import Kind
-from labkit.ledger.events import Span
-from labkit.results.one_run.run import Run
-from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
+from labkit.tasks.reading.recorded import SECONDS_PER_DOT, RecordedWorkload, Seconds
 from labkit.tools.plan.plan import Plan
 from labkit.tools.plan.strategy_check import StrategyCheck, check_strategies
 from labkit.tools.plan.strategy_plan import StrategyPlan
@@ -31,9 +28,7 @@ SHORTER_SHARE = 0.05  # of the tasks that may be shorter than that
 PREFETCH_SECONDS = 15.0  # that the check of a prefetch count takes by default
 STRATEGY_SECONDS = 30.0  # the same for the race of two strategies
 MAX_WORKERS = 50  # threads in this process
-MAX_LONGER = 0.5  # the share by which tasks may take longer than planned: beyond that the run says nothing
 NOTICEABLY_LONGER = 0.1  # from here on it is mentioned
-QUEUE = "plan"
 
 
 @dataclass(frozen=True)
@@ -152,29 +147,31 @@ def _check_prefetch(plan: Plan, lab: Lab, seconds: float) -> Checked:
             f"{best.workers:,} workers are too many to run on this machine.",
             do=f"Check a plan with at most {MAX_WORKERS} workers instead. It uses the same model.",
         )
-    part, speeds = busiest_part(plan, seconds), plan.speeds_of(best.workers)
-    lab.begin()  # no worker of an earlier experiment may take part
-    check_room(best.workers)
-    queue = lab.queue(QUEUE, type="classic")
-    workers = lab.workers(best.workers, queue, speed=speeds, prefetch=best.prefetch, loads=False)
-    lab.publish(queue, list(part.tasks(lab.seconds_per_dot)), confirms=False, wait=False)
-    run = lab.finish(name="plan", timeout=60 + 4 * seconds)
-    arrivals, took, ways = as_measured(run, {one.name: one.speed for one in workers})
-    topology = ModelTopology.one_queue(speeds, best.prefetch)
-    planned = dispatch(topology, part.arrivals, part.seconds, latency=0.0).started - part.arrivals
-    # A message can't overtake an earlier one.
-    delivered = np.maximum.accumulate(arrivals + ways)
-    model = dispatch(topology, delivered, took, latency=0.0).started - arrivals
-    planned_median, planned_95 = _median_and_95(np.maximum(planned, 0.0) * part.speed_up)
-    model_median, model_95 = _median_and_95(model * part.speed_up)
-    broker_median, broker_95 = _median_and_95(np.array(waited(run)) * part.speed_up)
+    part, speed_up = busiest_part(plan, seconds)
+    speeds = plan.speeds_of(best.workers)
+    race = TrialRace(
+        {
+            "strategies": [Strategy(prefetch=best.prefetch, confirms=False, name="plan")],
+            "workload": part,
+            "speeds": speeds,
+            "seconds_per_dot": SECONDS_PER_DOT * speed_up,
+            "speed_up": speed_up,
+        }
+    )
+    lab.begin()  # the workers of an earlier experiment would compete for this computer
+    (measured,) = race.run(lab, timeout=60 + 4 * seconds)
+    sped_up = part.faster(speed_up)
+    waits = retimed_waits(measured, sped_up, ModelTopology.one_queue(speeds, best.prefetch))
+    planned_median, planned_95 = _median_and_95(waits.planned)
+    model_median, model_95 = _median_and_95(waits.model)
+    broker_median, broker_95 = _median_and_95(waits.broker)
     return Checked(
         workers=best.workers,
         prefetch=best.prefetch,
         tasks=len(part),
         all_tasks=len(plan.workload),
-        speed_up=part.speed_up,
-        longer=float(took.sum() / part.seconds.sum()) - 1,
+        speed_up=sped_up.speed_up,
+        longer=waits.longer,
         all_95=best.waited_95,
         planned_median=planned_median,
         planned_95=planned_95,
@@ -190,11 +187,11 @@ def _median_and_95(waits: Seconds) -> tuple[float, float]:
     return float(np.median(waits)), up_to(waits)
 
 
-def busiest_part(plan: Plan, seconds: float) -> RecordedWorkload:
-    """Return the part with the longest waiting time, from a moment at which all workers are idle.
+def busiest_part(plan: Plan, seconds: float) -> tuple[RecordedWorkload, float]:
+    """Return the part with the longest waiting time, from a moment at which all workers are idle, and its speed-up.
 
-    It is sped up to take ``seconds``, as far as tasks stay longer than ``MIN_TASK_TIME``; a part that is too long even
-    then is cut.
+    With that speed-up it takes ``seconds``, as far as tasks stay longer than ``MIN_TASK_TIME``; a part that is too long
+    even then is cut.
     """
     work, best = plan.workload, plan.best
     replayed = plan.replay(best.workers, best.prefetch)
@@ -210,41 +207,4 @@ def busiest_part(plan: Plan, seconds: float) -> RecordedWorkload:
     took = float(done[last - 1] - work.arrivals[first])
     speed_up = min(fastest, max(1.0, took / seconds))
     keep = int(np.searchsorted(replayed.started[first:last] - work.arrivals[first], seconds * speed_up))
-    return part.between(0, max(keep, 1)).faster(speed_up)
-
-
-def waited(run: Run) -> list[float]:
-    """Return how long each task in a run waited between being published and being started, in seconds."""
-    published, started = _published(run), dict[str, float]()
-    for span in run.ledger.spans():
-        started.setdefault(span.task_id, span.started)
-    return [max(0.0, at - published[task]) for task, at in started.items()]
-
-
-def as_measured(run: Run, speeds: Mapping[str, float]) -> tuple[Seconds, Seconds, Seconds]:
-    """Return when each task was published, how long it kept a worker of speed 1 busy, and its message's way in seconds.
-
-    ``speeds`` has the speed of each worker by its name. A worker whose next task waits already is busy until that
-    begins: before, its acknowledgement has to reach the broker, and the next delivery the worker. A message's way is
-    the time between its publishing and the start of the work if its worker is idle; for the others the median.
-    """
-    published = _published(run)
-    by_worker: defaultdict[str, list[Span]] = defaultdict(list)
-    for span in run.ledger.spans():
-        by_worker[span.worker].append(span)
-    tasks = []
-    for worker, spans in by_worker.items():
-        idle_since = 0.0
-        for span, following in zip(spans, [*spans[1:], None], strict=True):
-            at = published[span.task_id]
-            way = span.started - at if idle_since <= at else np.nan
-            waits = following is not None and published[following.task_id] < span.ended
-            free = following.started if following is not None and waits else span.ended
-            tasks.append((at, (free - span.started) * speeds[worker], way))
-            idle_since = span.ended
-    arrivals, seconds, ways = np.array(sorted(tasks)).T
-    return arrivals, seconds, np.where(np.isnan(ways), np.nanmedian(ways), ways)
-
-
-def _published(run: Run) -> dict[str, float]:
-    return {event.task_id: event.time for event in run.ledger.events({Kind.PUBLISHED}) if event.task_id}
+    return part.between(0, max(keep, 1)), speed_up
