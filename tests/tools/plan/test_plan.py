@@ -6,14 +6,14 @@ import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
-from labkit import charts, tasks
+from labkit import Lab, charts, tasks
 from labkit.commands import cli
+from labkit.compare import Comparison, Result
 from labkit.errors import UsageError
 from labkit.plan import Target, check, plan
 from labkit.results.one_run.run import Run
@@ -244,15 +244,14 @@ def test_the_command_saves_the_table_the_chart_and_a_notebook(hourly, tmp_path, 
 
 
 @pytest.mark.parametrize("prefetch", [1, None])
-def test_the_model_agrees_with_a_recorded_run_on_a_real_broker(hourly, prefetch):
+def test_the_model_agrees_with_a_recorded_run_on_a_real_broker(hourly, prefetch, monkeypatch):
     """The runs were saved from ``check(made, lab, seconds=3)``. A new run would depend on the machine's load."""
     run = Run.load(Path(__file__).with_name(f"checked-prefetch-{prefetch or 'none'}.jsonl"))
-    lab = Mock(seconds_per_dot=run.about["seconds_per_dot"])
-    lab.workers.return_value = [SimpleNamespace(**worker) for worker in run.about["workers"]]
-    lab.finish.return_value = run
+    compare = Mock(return_value=Comparison((Result.from_run(run),)))
+    monkeypatch.setattr("labkit.compare.model_check.trial_race.compare", compare)
     made = plan(tasks.read(hourly), speeds=[1, 1, 1, 0.5], prefetch=[prefetch])
-    checked = check(made, lab, seconds=3)
-    assert lab.workers.call_args.kwargs["prefetch"] == prefetch
+    checked = check(made, Mock(), seconds=3)
+    assert [strategy.prefetch for strategy in compare.call_args.kwargs["strategies"]] == [prefetch]
     assert checked.tasks == run.counts.done >= 55
     assert checked.speed_up > 15
     assert (checked.broker_median, checked.broker_95) == pytest.approx(
@@ -263,12 +262,12 @@ def test_the_model_agrees_with_a_recorded_run_on_a_real_broker(hourly, prefetch)
 def test_a_check_on_a_busy_computer_says_how_much_longer_the_tasks_took(lab, hourly, monkeypatch):
     """The workers here are slower than planned, as on a computer that is busy with something else."""
     made = plan(tasks.read(hourly), speeds=[1, 1, 1, 0.5], prefetch=[1])
-    start_workers = lab.workers
-    monkeypatch.setattr(
-        lab,
-        "workers",
-        lambda *args, **settings: start_workers(*args, seconds_per_dot=1.7 * lab.seconds_per_dot, **settings),
-    )
+    start_workers = Lab.workers
+
+    def start_slow_workers(*args, seconds_per_dot, **settings):
+        return start_workers(*args, seconds_per_dot=1.7 * seconds_per_dot, **settings)
+
+    monkeypatch.setattr(Lab, "workers", start_slow_workers)
     checked = check(made, lab, seconds=3)
     assert checked.model_95 > 1.5 * checked.planned_95
     assert checked.broker_95 > 1.5 * checked.planned_95
