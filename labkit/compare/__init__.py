@@ -8,6 +8,7 @@ across seeds and across the values of one setting.
 
 # `compare` takes `strategies` and a scenario through `preparation` and then `racing`, with `fault_injection` alongside.
 # `simulation` takes them through the `model` instead, and `studies` repeats either.
+# `model_check` checks the model on a broker, for plans and studies.
 # `support` says which settings take effect where.
 
 from typing import TYPE_CHECKING

@@ -335,8 +335,16 @@ NAMES = {
         name: f"labkit.tools.judge.trials.catalog:{name}"
         for name in ("DEFAULT_TRIALS", "TIMING", "TRIALS", "Trial", "is_allowed")
     },
-    "labkit.tools.plan.broker_check": {"HasExperiments": "Lab"},
-    "labkit.tools.plan.strategy_check": {"Reading": "CheckedMeasure"},
+    "labkit.tools.plan.broker_check": {
+        "HasExperiments": "Lab",
+        "as_measured": "labkit.compare.model_check.retiming:as_measured",
+        "waited": "labkit.compare.model_check.retiming:waited",
+    },
+    "labkit.tools.plan.strategy_check": {
+        "MEDIAN_WAIT": "labkit.compare.model_check.agreement:MEDIAN_WAIT",
+        "Reading": "CheckedMeasure",
+        "VARIATIONS": "labkit.compare.model_check.trial_race:VARIATIONS",
+    },
     "labkit.tools.plan.strategy_trials": {"Trial": "StrategyTrial"},
     "labkit.playground": {"Crew": "WorkerPool", "Happening": "ScheduledFault"},
     "labkit.playground.session": {"Session": "RaceSession"},
