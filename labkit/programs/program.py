@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Mapping, Sequence
 
 import psutil
@@ -346,6 +347,15 @@ class Program:
 
     def __repr__(self) -> str:
         return f"<{self.name}: {self.state}, process {self.pid}>"
+
+
+def end(programs: Sequence[Program], timeout: float = 0.0) -> None:
+    """Ask all programs to end, and kill those that still run after ``timeout`` seconds."""
+    for one in programs:
+        one.ask_to_end()
+    deadline = time.monotonic() + timeout
+    for one in programs:
+        one.close(max(0.0, deadline - time.monotonic()))
 
 
 @functools.lru_cache  # it's polled, and Windows lists all processes to find a parent

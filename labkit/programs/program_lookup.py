@@ -7,6 +7,7 @@ Store shortcut, the lab uses its own Python.
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import sys
 from collections.abc import Sequence
@@ -19,6 +20,7 @@ from labkit.errors import UsageError
 WINDOWS = sys.platform == "win32"
 WINDOWS_EXTENSIONS = (".com", ".exe", ".bat", ".cmd")  # what Windows can start without a shell
 STORE_ALIASES = "windowsapps"  # the folder whose python.exe may only open the Microsoft Store
+OTHER_THREADS = re.compile(r"thread|concurrent|asyncio|multiprocessing", re.IGNORECASE)
 
 # The names of the programs that the notebook in this process saves with %%keep.
 kept_names: set[str] = set()
@@ -57,6 +59,24 @@ def command_line(command: object, arguments: Sequence[object]) -> list[str]:
         do = "Check the spelling, and make sure that the command is installed and on your PATH."
         raise UsageError(f"The command {found[0]!r} wasn't found.", do=do, field="command")
     return [executable, *found[1:]]
+
+
+def works_one_by_one(command: Sequence[str]) -> bool:
+    """Return True for a Python script that starts no threads: pika calls its callbacks one after the other."""
+    source = source_of(command)
+    return "pika" in source and not OTHER_THREADS.search(source)
+
+
+def script_of(command: Sequence[str]) -> Path:
+    """Return the Python script that a command runs, or an empty path if it runs something else."""
+    script = Path(command[1]) if len(command) > 1 else Path()
+    return script if script.suffix == ".py" and script.is_file() else Path()
+
+
+def source_of(command: Sequence[str]) -> str:
+    """Return the code of the Python script that a command runs, or "" if it runs something else."""
+    script = script_of(command)
+    return script.read_text(encoding="utf-8", errors="replace") if script.name else ""
 
 
 def console_python() -> str:

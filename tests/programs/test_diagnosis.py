@@ -13,7 +13,7 @@ from labkit import tasks
 from labkit.errors import BrokenProgramError, ProgramError, WaitTimeoutError
 from labkit.exercises import lesson_02
 from labkit.ledger import Outcome
-from labkit.programs.program_launcher import Programs
+from labkit.programs.startup_watch import StartupWatch
 from labkit.tap.proxied_connection import ProxiedConnection
 
 WORKER = """\
@@ -319,7 +319,7 @@ def test_named_copies_subscribe_in_the_order_of_their_names(lab, write_worker):
 def test_a_worker_that_subscribes_just_as_another_one_crashes_is_not_missed(lab, write_worker, monkeypatch):
     write_worker({})
     counts = []
-    monkeypatch.setattr(Programs, "_consumers", lambda self, queue: counts.append(queue) or 1)
+    monkeypatch.setattr(StartupWatch, "count_consumers", lambda self, queue: counts.append(queue) or 1)
     lab.program("worker.py", names=["Ben"], consumers="tasks")
     assert len(counts) > 1, "the lab saw a consumer count that never changed"
     assert lab.depth("tasks")[1] == 1

@@ -16,7 +16,7 @@ from labkit import tasks
 from labkit.base import progress
 from labkit.errors import ProgramError, QueueMissingError, UsageError, WaitTimeoutError
 from labkit.lab import Lab
-from labkit.programs import program_launcher
+from labkit.programs import program_launcher, startup_watch
 from labkit.programs.output_reader import OutputReader
 from labkit.setup import bootstrap
 
@@ -74,13 +74,13 @@ def lab_to_close(broker):
 @pytest.fixture
 def waits_for_exit(monkeypatch):
     """Make ``lab.program`` wait until a short program has exited, however long it takes to start."""
-    monkeypatch.setattr(program_launcher, "EARLY_EXIT_TIME", TIMEOUT)
+    monkeypatch.setattr(startup_watch, "EARLY_EXIT_TIME", TIMEOUT)
 
 
 @pytest.fixture
 def returns_immediately(monkeypatch):
     """Keep ``lab.program`` from waiting to see whether an endless program exits early."""
-    monkeypatch.setattr(program_launcher, "EARLY_EXIT_TIME", 0.01)
+    monkeypatch.setattr(startup_watch, "EARLY_EXIT_TIME", 0.01)
 
 
 @pytest.fixture
@@ -313,13 +313,13 @@ def test_a_start_that_takes_a_while_shows_what_it_waits_for(lab, monkeypatch, ca
 
 
 def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, monkeypatch, new_processes):
-    await_consumers = program_launcher.Programs._await_consumers
+    await_consumers = startup_watch.StartupWatch.await_consumers
 
-    def once_it_has_printed(programs, started, *rest):
+    def once_it_has_printed(watch, started, *rest):
         started[0].wait_for("sleeps", timeout=TIMEOUT)
-        await_consumers(programs, started, *rest)
+        await_consumers(watch, started, *rest)
 
-    monkeypatch.setattr(program_launcher.Programs, "_await_consumers", once_it_has_printed)
+    monkeypatch.setattr(startup_watch.StartupWatch, "await_consumers", once_it_has_printed)
     file = script("import time\nprint('sleeps', flush=True)\ntime.sleep(1000)")
     with pytest.raises(WaitTimeoutError, match="reports 0 consumers on .* instead of 1") as error:
         lab.program(file, consumers=lab.queue("q"), timeout=1.5)

@@ -1,0 +1,80 @@
+"""Decide how a program reaches the broker, and put that address into its environment variables."""
+
+from __future__ import annotations
+
+import os
+from urllib.parse import quote
+
+import pika
+
+import labkit.tap
+from labkit.base import paths
+from labkit.base.ca_file import for_any_client
+from labkit.base.location import SERVES
+from labkit.programs import program_environment
+from labkit.programs.program_lookup import console_python
+from labkit.programs.surroundings import BrokerSession, Taps
+
+
+class BrokerAccess:
+    """Connects programs through the lab's latest tap, or else directly to the broker."""
+
+    def __init__(self, session: BrokerSession, taps: Taps, relays: list[labkit.tap.TcpProxy]) -> None:
+        """Any relay that a program needs is added to ``relays``, which the caller has to close."""
+        self._session = session
+        self._taps = taps
+        self._relays = relays
+
+    def for_program(self, parameters: pika.ConnectionParameters | None, *, use_tap: bool) -> dict[str, str]:
+        """Return the environment variables for any command."""
+        return self._environment(parameters, use_tap=use_tap)[1]
+
+    def for_lab_worker(self, parameters: pika.ConnectionParameters | None) -> dict[str, str]:
+        """Return the environment variables for ``labkit worker``."""
+        url, environment = self._environment(parameters, relay=False)
+        if parameters is None and self._taps.latest_parameters is not None:
+            environment.pop("AMQP_URLS", None)
+        path = ["" if paths.INSTALLED else str(paths.ROOT), environment.get("PYTHONPATH", "")]
+        return environment | {
+            "LABKIT_BROKER": "remote",
+            "LABKIT_AMQP_URL": environment.get("AMQP_URLS", url),  # of every node, for when one is gone
+            "LABKIT_MANAGEMENT_URL": self._management_url(),
+            "PYTHONPATH": os.pathsep.join(filter(None, path)),
+            SERVES: console_python(),
+        }
+
+    def _environment(
+        self, parameters: pika.ConnectionParameters | None, *, relay: bool = True, use_tap: bool = True
+    ) -> tuple[str, dict[str, str]]:
+        """Return the broker's URL and the environment variables from which programs take it.
+
+        With a ``relay``, one that knows only host and port, and so asks for the virtual host "/", gets the lab's.
+        """
+        more = {"MANAGEMENT_URL": self._session.broker.management_url or ""}
+        if parameters is None and (not use_tap or not self._taps.has_users_tap):
+            nodes = [for_any_client(address.amqp)[0] for address in self._session.broker.addresses.values()]
+            more["AMQP_URLS"] = ",".join(nodes)
+        if parameters is None and use_tap:
+            parameters = self._taps.latest_parameters
+        if parameters is None:
+            parameters = self._session.parameters("program")
+            url = self._session.broker.amqp_url
+        else:
+            url = program_environment.url_with_password(parameters)
+        url, trust = for_any_client(url)
+        # A tap relays by itself. Nothing can change what a program asks for over TLS.
+        needless = isinstance(parameters, labkit.tap.TapParameters) or parameters.virtual_host == "/"
+        if relay and not (needless or parameters.ssl_options):
+            vhosts = self._session.vhosts_for(parameters.virtual_host)
+            self._relays.append(labkit.tap.TcpProxy(parameters, vhosts=vhosts))
+            parameters = self._relays[-1].parameters_to(parameters)
+        return url, program_environment.environment(url, parameters) | trust | more
+
+    def _management_url(self) -> str:
+        """Return the URL of the management API with user and password; "" if there is none."""
+        broker = self._session.broker
+        if not broker.management_url:
+            return ""
+        user, password = (quote(text, safe="") for text in broker.management_credentials)
+        scheme, _, rest = broker.management_url.partition("://")
+        return f"{scheme}://{user}:{password}@{rest}"
