@@ -360,6 +360,16 @@ NAMES = {
         "lesson_versions": "labkit.compat.program_versions:lesson_versions",
         "url_with_password": "labkit.programs.program_environment:url_with_password",
     },
+    "labkit.programs.program_launcher": {
+        "DEFAULT_PORT": "labkit.programs.startup_watch:DEFAULT_PORT",
+        "DISCONNECT_POLL_INTERVAL": "labkit.programs.program_registry:DISCONNECT_POLL_INTERVAL",
+        "DISCONNECT_TIMEOUT": "labkit.programs.program_registry:DISCONNECT_TIMEOUT",
+        "EARLY_EXIT_TIME": "labkit.programs.startup_watch:EARLY_EXIT_TIME",
+        "LOOPBACK_HOSTS": "labkit.programs.startup_watch:LOOPBACK_HOSTS",
+        "OTHER_THREADS": "labkit.programs.program_lookup:OTHER_THREADS",
+        "POLL_INTERVAL": "labkit.programs.startup_watch:POLL_INTERVAL",
+        "WORKER_NAME": "labkit.programs.program_starter:WORKER_NAME",
+    },
     "labkit.programs.program_lookup": {
         "lesson_version": "labkit.compat.program_versions:lesson_version",
         "lesson_versions": "labkit.compat.program_versions:lesson_versions",
