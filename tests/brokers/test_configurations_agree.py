@@ -99,7 +99,4 @@ def test_every_listed_difference_is_about_a_setting_that_exists():
 
 def test_docker_and_kubernetes_run_the_same_image():
     assert with_defaults(read("compose.yaml")["x-rabbitmq"]["image"]) == compose_broker.DEFAULT_IMAGE
-    assert (
-        read("labkit/classroom/kubernetes/broker.yaml")["spec"]["image"]
-        == compose_broker.DEFAULT_IMAGE
-    )
+    assert read("labkit/classroom/kubernetes/broker.yaml")["spec"]["image"] == compose_broker.DEFAULT_IMAGE
