@@ -7,6 +7,7 @@ needs come straight from the replay, and the ledger is written only if something
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
@@ -28,7 +29,7 @@ from labkit.results.one_run.task_frames import Columns, TaskColumns, attributes
 from labkit.results.run_facts.conditions import Conditions
 from labkit.results.run_facts.facts import RunFacts
 from labkit.results.run_facts.fault_records import FaultRecord
-from labkit.results.run_facts.task_measures import TaskTimes
+from labkit.results.run_facts.task_measures import TaskTimes, Waits
 from labkit.tasks import Task
 from labkit.tasks.schedule import bursts
 
@@ -69,6 +70,7 @@ class SimulatedWorkload:
         self.arrivals: Seconds = np.cumsum([0.0, *(task.delay for task in tasks[1:])])
         self.seconds: Seconds = np.array([task.cost for task in tasks], dtype=float) * pace
         self._groups: dict[object, frozenset[str]] = {}
+        self._members: dict[object, npt.NDArray[np.bool_]] = {}
 
     def __reduce__(self) -> tuple[object, ...]:
         return SimulatedWorkload, (self.tasks, self.pace)
@@ -93,6 +95,12 @@ class SimulatedWorkload:
             members = frozenset(task.id for task in self.tasks if label_of(task) in labels)
             self._groups[label_of, labels] = members
         return self._groups[label_of, labels]
+
+    def members(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> npt.NDArray[np.bool_]:
+        """Return for each task whether it has one of these labels."""
+        if (label_of, labels) not in self._members:
+            self._members[label_of, labels] = np.array([label_of(task) in labels for task in self.tasks])
+        return self._members[label_of, labels]
 
 
 class SimulatedFacts(RunFacts):
@@ -133,6 +141,20 @@ class SimulatedFacts(RunFacts):
 
     def task_ids(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> frozenset[str]:
         return self.workload.task_ids(label_of, labels)
+
+    def waits_of_group(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> Waits:
+        return self.once(_waits_of_group, label_of, labels)
+
+    def waits_by(self, label_of: Callable[[Task], str]) -> dict[str, Waits]:
+        groups: defaultdict[str, list[float]] = defaultdict(list)
+        for label, wait in zip(map(label_of, self.tasks), self._wait_per_task.tolist(), strict=True):
+            groups[label].append(wait)
+        return {label: Waits.from_seconds(waits) for label, waits in groups.items() if label}
+
+    @property
+    def _wait_per_task(self) -> Seconds:
+        """How long each task waited, in order of arrival."""
+        return np.maximum(self.replayed.started - self.workload.arrivals, 0.0)
 
     @cached_property
     def times(self) -> TaskTimes:
@@ -200,6 +222,11 @@ class SimulatedFacts(RunFacts):
                 steps.append((attempt.ended, Kind.ACKNOWLEDGED))
             for time, kind in steps:
                 yield time, kind, attempt.task_id, attempt.worker, None, tag
+
+
+def _waits_of_group(facts: SimulatedFacts, label_of: Callable[[Task], str], labels: frozenset[str]) -> Waits:
+    waits = facts._wait_per_task[facts.workload.members(label_of, labels)]
+    return Waits.from_seconds(np.sort(waits).tolist())
 
 
 class SimulatedColumns(TaskColumns):

@@ -88,6 +88,21 @@ def test_a_replay_finds_the_tasks_of_each_group_and_survives_pickling():
     assert (run.name, run.loads.samples) == (result.name, [])
 
 
+def test_the_waits_of_a_replay_s_groups_equal_those_of_its_record():
+    workload = tasks.workload(
+        [tasks.timed(2, key=key, delay=0.5) for key in ("b", "a", "", "b", "c", "a", "b")]
+    )
+    (result,) = simulate(["prefetch"], workload, workers=1, overhead=0, seconds_per_dot=1)
+
+    def group_waits(facts):
+        groups = facts.waits_by(attrgetter("key"))
+        groups["a or c"] = facts.waits_of_group(attrgetter("key"), frozenset("ac"))
+        return [(label, astuple(waits)) for label, waits in groups.items()]
+
+    assert group_waits(result.facts) == group_waits(RunFacts(result.facts.ledger, result.run.about))
+    assert group_waits(result.facts)[-1] == ("a or c", (6, 7.5, 3, 7.5, 5, 7.5))
+
+
 def test_the_overlapping_attempts_of_a_pool_get_lanes_of_their_own():
     (result,) = simulate([Strategy(prefetch=2, concurrency=2)], [3, 1, 1], workers=1, overhead=0)
     long, *short = sorted(result.facts.attempts, key=lambda attempt: attempt.started - attempt.ended)
