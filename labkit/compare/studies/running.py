@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import math
-import pickle
-import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from concurrent.futures.process import BrokenProcessPool
 from itertools import islice, product
 from typing import Any
 
-import joblib
 import numpy as np
 
-from labkit.base.log import logger
 from labkit.compare.compare import compare
+from labkit.compare.model.cores import ALL_CORES, in_processes
 from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.studies.design import Design
 from labkit.compare.studies.sampling import Sample, samples_of, simulated_samples, with_loads
@@ -26,7 +22,7 @@ Progress = Callable[
     [int, int], object
 ]  # is told how many of how many points are done, and may raise to cancel
 
-CORES = -1  # all of them
+CORES = ALL_CORES
 PARALLEL_FROM = 500_000  # a smaller ``Design.cost`` is over before other processes have started
 RACE_OVERHEAD = 1.0  # seconds to start and stop the workers
 RESTART_SECONDS = 8.0
@@ -42,18 +38,11 @@ def simulate_points(design: Design, progress: Progress) -> Curves:
 def _simulated(design: Design) -> Iterator[list[Sample]]:
     done = 0
     if design.cost >= PARALLEL_FROM:
-        jobs = (joblib.delayed(simulated_samples)(design, value, seed) for value, seed in _points(design))
-        results = joblib.Parallel(n_jobs=CORES, return_as="generator")(jobs)
-        try:
+        jobs = ((design, value, seed) for value, seed in _points(design))
+        with in_processes(simulated_samples, jobs, CORES) as results:
             for samples in results:
                 yield samples
                 done += 1
-        except (pickle.PicklingError, BrokenProcessPool):
-            logger.debug("A strategy can't be sent to other processes, so it's simulated here", exc_info=True)
-        finally:
-            with warnings.catch_warnings():
-                warnings.simplefilter("ignore")  # joblib warns about the unused results of a canceled study
-                results.close()
     for value, seed in islice(_points(design), done, None):
         yield simulated_samples(design, value, seed)
 
