@@ -3,13 +3,14 @@
 import csv
 import sys
 
+import joblib
 import pytest
 from support.commands.in_process import labkit
 
 from labkit.commands.compare.strategy_option import parse_strategies
 from labkit.commands.shared import arguments
 from labkit.compare import Study
-from labkit.compare.studies import checking, running, study
+from labkit.compare.studies import checking, study
 
 OWN_STRATEGY = """
 from labkit import Strategy
@@ -75,8 +76,8 @@ def test_a_strategy_from_a_file_can_be_sent_to_other_processes(monkeypatch, tmp_
     monkeypatch.setattr(sys, "path", list(sys.path))
     (tmp_path / "mine.py").write_text(OWN_STRATEGY)
     (strategy,) = parse_strategies([str(tmp_path / "mine.py")])
-    job = running.joblib.delayed(strategy.choose_queue)(None, [0], None)
-    assert running.joblib.Parallel(n_jobs=2)([job]) == [0]
+    job = joblib.delayed(strategy.choose_queue)(None, [0], None)
+    assert joblib.Parallel(n_jobs=2)([job]) == [0]
 
 
 def test_by_default_the_broker_checks_the_curves(broker, monkeypatch):
