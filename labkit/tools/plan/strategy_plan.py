@@ -27,6 +27,8 @@ from labkit.tasks.reading.reading_error import Interface
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.tools.plan import advice, strategy_tables
 from labkit.tools.plan.findings import Findings
+from labkit.tools.plan.garbage import collector_paused
+from labkit.tools.plan.parallel_searches import process_count, search_all, warming_up
 from labkit.tools.plan.recommendation import choose, is_small_saving, rivals_of
 from labkit.tools.plan.strategy_option import StrategyOption
 from labkit.tools.plan.strategy_trials import StrategyTrials
@@ -157,7 +159,8 @@ def plan_strategies(
             is_exhaustive=all(search.is_exhaustive for search in planner.searches),
         )
         # The sentences take a few seconds for a large workload, so work them out while the indicator is showing.
-        result.render()
+        with collector_paused():
+            result.render()
     return result
 
 
@@ -238,28 +241,43 @@ class _Planner:
         """Find each strategy's fewest workers, if there is a target."""
         # Plain fair dispatch is quick to search, and most strategies need a similar number of workers.
         usual = StrategyTrials(Strategy(prefetch=1), self.workload, speeds, target, self._report)
+        if target is None:
+            self._try_small_teams(usual)
+            return
+        others = [strategy for strategy in self._strategies if strategy != usual.strategy]
+        processes = process_count(others, len(self.workload.tasks))
+        with warming_up(processes):
+            self._try_small_teams(usual)
+            self._find_usual_team(usual)
+        guesses = {
+            trials: math.ceil(self._usual_team / trials.strategy.concurrency)
+            for trials in self.searches
+            if trials is not usual
+        }
+        self._searched = len(self.searches) - len(guesses)
+        for _ in search_all(guesses, self.workload, processes, self._report_waiting):
+            self._searched += 1
+
+    def _try_small_teams(self, usual: StrategyTrials) -> None:
+        """Fill ``searches``, and refuse what can't be simulated before any long search."""
         for strategy in self._strategies:
-            is_usual = strategy == usual.strategy
-            trials = (
-                usual if is_usual else StrategyTrials(strategy, self.workload, speeds, target, self._report)
-            )
+            trials = usual
+            if strategy != usual.strategy:
+                trials = StrategyTrials(
+                    strategy, self.workload, usual.given_speeds, usual.target, self._report
+                )
             try:
-                # Refuse what can't be simulated before any long search.
                 trials.trial(2)
             except UsageError as error:
                 self._leave_out(strategy, error)
                 continue
             self.searches.append(trials)
-        if target is None:
-            return
+
+    def _find_usual_team(self, usual: StrategyTrials) -> None:
         period = max(float(self.workload.arrivals[-1]), float(self.workload.seconds.max()))
-        load = math.ceil(float(self.workload.seconds.sum()) / period / fmean(speeds))
+        load = math.ceil(float(self.workload.seconds.sum()) / period / fmean(usual.given_speeds))
         usual.search(min(refusals.MAX_WORKERS, max(1, load)))
         self._usual_team = usual.fewest.workers if usual.fewest else max(1, min(load, refusals.MAX_WORKERS))
-        for trials in self.searches:
-            if trials is not usual:
-                trials.search(math.ceil(self._usual_team / trials.strategy.concurrency))
-            self._searched += 1
 
     def options(self, numbers: Sequence[int], focus: str) -> list[StrategyOption]:
         """Return every strategy's results with a team of the same size."""
@@ -328,6 +346,9 @@ class _Planner:
     def _report(self, strategy: Strategy, workers: int) -> None:
         trying = f"{one_line(strategy.label)} with {plural(workers, 'worker')}"
         self._show(self._searched, len(self._strategies), trying)
+
+    def _report_waiting(self, strategy: Strategy) -> None:
+        self._show(self._searched, len(self._strategies), one_line(strategy.label))
 
 
 def _slots_per_worker(trials: StrategyTrials) -> float:

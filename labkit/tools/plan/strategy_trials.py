@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
-
-import numpy as np
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.model import refusals
 from labkit.compare.model.replay import replay
 from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
-from labkit.compare.strategies.strategy import Strategy
+from labkit.compare.strategies.strategy import Strategy, built_in_class
 from labkit.compare.support.checking import check_model
 from labkit.errors import UsageError
 from labkit.results.one_run.simulated import Replayed, SimulatedWorkload
-from labkit.tools.plan.search import smallest
 from labkit.tools.plan.target import Target
-from labkit.tools.plan.worker_counts import up_to
+from labkit.tools.plan.trials import Trials, waits_of
 
 GROWTH = 3  # an odd factor, so that keys that a hash puts together don't stay together
 MIN_LARGEST_TEAM = 16  # workers that are tried even if there are fewer tasks
@@ -59,13 +56,21 @@ class StrategyTrial:
     on_time: bool = True
 
 
-class StrategyTrials:
+class Searched(NamedTuple):
+    """What ``StrategyTrials`` has found out so far, in a form that can be sent to another process."""
+
+    outcomes: dict[int, StrategyTrial | None]
+    errors: dict[int, UsageError]
+    replays: dict[int, Replayed]
+    queues_per_worker: int
+
+
+class StrategyTrials(Trials[StrategyTrial | None]):
     """The teams that one strategy has been tried with.
 
     Attributes:
         strategy: The strategy.
-        trials: The result for each number of workers with which the strategy is possible.
-        errors: Why the strategy is impossible with each of the other numbers that were tried.
+        errors: Why the strategy is impossible, for each number of workers whose outcome is None.
     """
 
     def __init__(
@@ -76,18 +81,26 @@ class StrategyTrials:
         target: Target | None,
         on_trial: Callable[[Strategy, int], object],
     ) -> None:
+        super().__init__(strategy.speeds or speeds, target)
         self.strategy = strategy
-        self.trials: dict[int, StrategyTrial] = {}
         self.errors: dict[int, UsageError] = {}
         self._workload = workload
-        self._speeds = strategy.speeds or speeds
-        self._target = target
         self._on_trial = on_trial
+        self._replays: dict[int, Replayed] = {}
         self._queues_per_worker = 1
 
-    def speeds(self, workers: int) -> list[float]:
-        """Return the speed of each of this many workers, repeating the given speeds as often as needed."""
-        return list(itertools.islice(itertools.cycle(self._speeds), workers))
+    @property
+    def trials(self) -> dict[int, StrategyTrial]:
+        """The result for each number of workers with which the strategy is possible."""
+        return {workers: trial for workers, trial in self.outcomes.items() if trial}
+
+    def searched(self) -> Searched:
+        """Return what has been found out so far."""
+        return Searched(self.outcomes, self.errors, self._replays, self._queues_per_worker)
+
+    def adopt(self, searched: Searched) -> None:
+        """Continue from what the same trials in another process have found out."""
+        self.outcomes, self.errors, self._replays, self._queues_per_worker = searched
 
     def simulate(self, workers: int) -> tuple[Layout, Replayed] | None:
         """Replay the workload with this many workers, or return None if the strategy is impossible with them.
@@ -107,55 +120,56 @@ class StrategyTrials:
             layout = checked_layout(self.strategy, tasks, speeds, BrokerFeatures(), MAX_SIMULATED_QUEUES)
         except UsageError as error:
             self.errors[workers] = error
+            self.outcomes.setdefault(workers, None)
             return None
         check_model(self.strategy, layout)
         self._queues_per_worker = max(1, *map(len, layout.subscriptions))
-        replayed = replay(self.strategy, layout, speeds, self._workload)
-        self.trials[workers] = self._measure(layout, replayed)
+        replayed = self._replays.get(workers) or replay(self.strategy, layout, speeds, self._workload)
+        self.outcomes[workers] = self._trial_of(layout, replayed)
         return layout, replayed
 
-    def trial(self, workers: int) -> StrategyTrial | None:
-        """Return the result with this many workers, or None if the strategy is impossible with them."""
-        if workers not in self.trials and workers not in self.errors:
-            self.simulate(workers)
-        return self.trials.get(workers)
+    def _run(self, workers: int) -> StrategyTrial | None:
+        self.simulate(workers)
+        return self.outcomes[workers]
 
     def search(self, guess: int) -> None:
         """Try teams until ``fewest`` is known, starting from a guess at the number of workers."""
-        self.trial(guess)
+        if (
+            guess not in self.outcomes
+            and (simulated := self.simulate(guess))
+            and is_repeatable(self.strategy)
+        ):
+            # The plan often ends up comparing the strategies with this team.
+            self._replays[guess] = simulated[1]
         most = min(self._largest_team, max(MIN_LARGEST_TEAM, len(self._workload.tasks)))
         # Strategies often need about as many workers as each other, so look close to the guess first.
         high = min(guess, most)
         step = 1
-        while high > step and self._is_enough(high) and self._is_enough(high - step):
+        while high > step and self.is_enough(high) and self.is_enough(high - step):
             high -= step
             step *= GROWTH
-        low = max(0, high - step) if self._is_enough(high) else high
-        found = smallest(self._is_enough, low, high, most, GROWTH)
+        low = max(0, high - step) if self.is_enough(high) else high
+        found = self.smallest_team(low, high, most, GROWTH)
         self._scan(most + 1 if found is None else found)
         # A lucky team from the scan may have another one just below it.
-        while (fewest := self.fewest) and fewest.workers > 1 and self._is_enough(fewest.workers - 1):
+        while (fewest := self.fewest) and fewest.workers > 1 and self.is_enough(fewest.workers - 1):
             continue
 
     @property
     def fewest(self) -> StrategyTrial | None:
         """The smallest team tried that meets the target, or None if there is no such team or no target."""
         enough = [workers for workers, trial in self.trials.items() if trial.on_time]
-        return self.trials[min(enough)] if enough and self._target else None
+        return self.trials[min(enough)] if enough and self.target else None
 
     @property
     def is_exhaustive(self) -> bool:
         """False if there is a team smaller than ``fewest`` that wasn't tried."""
         smaller = range(1, self.fewest.workers if self.fewest else 1)
-        return all(workers in self.trials or workers in self.errors for workers in smaller)
+        return all(workers in self.outcomes for workers in smaller)
 
     @property
     def _largest_team(self) -> int:
         return min(refusals.MAX_WORKERS, refusals.MAX_CONSUMERS // self._queues_per_worker)
-
-    def _is_enough(self, workers: int) -> bool:
-        trial = self.trial(workers)
-        return trial is not None and trial.on_time
 
     def _scan(self, found: int) -> None:
         """Try smaller teams, because with round-robin or a hash, a team of 35 can beat one of 40 by luck."""
@@ -164,7 +178,7 @@ class StrategyTrials:
         affordable = SCAN_BUDGET // (len(self._workload.tasks) + TASKS_PER_WORKER * found // 2)
         if found <= affordable:
             for workers in range(1, found):
-                if self._is_enough(workers):
+                if self.is_enough(workers):
                     return
         elif found in self.trials:
             for workers in range(found - 1, found - 1 - affordable, -1):
@@ -174,29 +188,30 @@ class StrategyTrials:
 
     def _is_hopeless(self, workers: int) -> bool:
         trial = self.trial(workers)
-        allowed = 1 - self._target.share if self._target else 1.0
+        allowed = 1 - self.target.share if self.target else 1.0
         return trial is None or 1 - trial.share_on_time > HOPELESS * max(allowed, 0.01)
 
-    def _measure(self, layout: Layout, replayed: Replayed) -> StrategyTrial:
-        waits = np.maximum(replayed.started - self._workload.arrivals, 0.0)
+    def _trial_of(self, layout: Layout, replayed: Replayed) -> StrategyTrial:
+        measures = self._measure(replayed, waits_of(replayed, self._workload.arrivals))
         slots = sum(settings["concurrency"] for settings in layout.worker_settings)
-        total_time = float(replayed.finished.max())
-        trial = StrategyTrial(
+        return StrategyTrial(
             workers=len(layout.subscriptions),
             slots=slots,
-            waited_median=float(np.median(waits)),
-            waited_95=up_to(waits),
-            waited_longest=float(waits.max()),
-            total_time=total_time,
-            busy=float((replayed.finished - replayed.started).sum()) / (slots * total_time),
+            waited_median=measures.waited_median,
+            waited_95=measures.waited_95,
+            waited_longest=measures.waited_longest,
+            total_time=measures.total_time,
+            busy=measures.work / (slots * measures.total_time),
             complexity=_complexity(layout),
+            share_on_time=measures.share_on_time,
+            waited_at_target=measures.waited_at_target,
+            on_time=measures.on_time,
         )
-        if self._target is None:
-            return trial
-        share = self._target.share_on_time(waits)
-        at_target = float(np.quantile(waits, self._target.share, method="inverted_cdf"))
-        on_time = share >= self._target.share
-        return replace(trial, share_on_time=share, waited_at_target=at_target, on_time=on_time)
+
+
+def is_repeatable(strategy: Strategy) -> bool:
+    """Return True for the lab's own strategies, which are known to do the same in every replay and every process."""
+    return type(strategy) is built_in_class(strategy)
 
 
 def _complexity(layout: Layout) -> tuple[int, ...]:

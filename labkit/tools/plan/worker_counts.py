@@ -17,8 +17,9 @@ from labkit.compare.preparation.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.results.one_run.simulated import Replayed
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
 from labkit.tasks.workloads import find_bursts
-from labkit.tools.plan.search import smallest
 from labkit.tools.plan.target import Target
+from labkit.tools.plan.trials import Trials, team_speeds, waits_of
+from labkit.tools.plan.trials import up_to as up_to
 
 HOUR, HOURS_OF_WEEK = 3600.0, 7 * 24
 LONGER_THAN_ARRIVAL = 2  # times: a burst that takes longer than that depends on the workers
@@ -60,6 +61,39 @@ class Setting:
     held: float = 0.0
 
 
+class _PrefetchTrials(Trials[Setting]):
+    """The teams that one prefetch count has been tried with."""
+
+    def __init__(self, plan: TriedSettings, prefetch: int | None) -> None:
+        super().__init__(plan.speeds, plan.target)
+        self._plan = plan
+        self._prefetch = prefetch
+
+    def _run(self, workers: int) -> Setting:
+        plan = self._plan
+        arrivals = plan.workload.arrivals
+        seconds = plan.workload.seconds
+        replayed = plan.replay(workers, self._prefetch)
+        measures = self._measure(replayed, waits_of(replayed, arrivals).round(6))  # without rounding errors
+        work = measures.work / (1 - plan.redelivered)
+        took = plan._burst_durations(replayed)
+        has_bursts = len(took) > 0
+        # A worker can't hold more work than there is.
+        held = min(((self._prefetch or 1) - 1) * seconds.mean() + seconds.max(), seconds.sum())
+        return Setting(
+            workers=workers,
+            prefetch=self._prefetch,
+            waited_median=measures.waited_median,
+            waited_95=measures.waited_95,
+            waited_longest=measures.waited_longest,
+            busy=min(1.0, work / (workers * (measures.total_time or 1.0))),
+            burst_median=float(np.median(took)) if has_bursts else None,
+            burst_longest=float(took.max()) if has_bursts else None,
+            on_time=measures.on_time,
+            held=float(held / min(plan.speeds) if self._prefetch else (replayed.finished - arrivals).max()),
+        )
+
+
 class TriedSettings:
     """The settings that were tried on a workload, and the best of them."""
 
@@ -76,7 +110,7 @@ class TriedSettings:
         self.bursts = bursts(workload.arrivals)
         self._is_burst = self._find_real_bursts()
         self.numbers: list[int] = []  # of workers, in the table
-        self._tried: dict[tuple[int, int | None], Setting] = {}
+        self._trials: dict[int | None, _PrefetchTrials] = {}
 
     def _find_real_bursts(self) -> npt.NDArray[np.bool_]:
         """Return for each group of tasks between two pauses whether its work arrives faster than a worker can do it."""
@@ -89,6 +123,12 @@ class TriedSettings:
         """Return the seconds from the first arrival to the last in each group."""
         edges = np.array(self.bursts)
         return self.workload.arrivals[edges[1:] - 1] - self.workload.arrivals[edges[:-1]]
+
+    def _burst_durations(self, replayed: Replayed) -> Seconds:
+        """Return the seconds from each burst's first arrival until its last task is done."""
+        starts = self.bursts[:-1]
+        durations: Seconds = np.maximum.reduceat(replayed.finished, starts) - self.workload.arrivals[starts]
+        return durations[self._is_burst]
 
     @property
     def burst_count(self) -> int:
@@ -153,7 +193,7 @@ class TriedSettings:
 
     def speeds_of(self, workers: int) -> list[float]:
         """Return the speed of each of this many workers, repeating ``speeds`` as often as needed."""
-        return list(itertools.islice(itertools.cycle(self.speeds), workers))
+        return team_speeds(self.speeds, workers)
 
     def replay(self, workers: int, prefetch: int | None) -> Replayed:
         """Simulate one setting, and return when each task ``started`` and ``finished``, in seconds."""
@@ -163,41 +203,18 @@ class TriedSettings:
 
     def setting(self, workers: int, prefetch: int | None) -> Setting:
         """Return the result for any number of workers and prefetch count. Results are cached."""
-        if (workers, prefetch) not in self._tried:
-            self._tried[workers, prefetch] = self._measure(workers, prefetch)
-        return self._tried[workers, prefetch]
+        return self._trials_with(prefetch).trial(workers)
 
-    def _measure(self, workers: int, prefetch: int | None) -> Setting:
-        arrivals, seconds, replayed = (
-            self.workload.arrivals,
-            self.workload.seconds,
-            self.replay(workers, prefetch),
-        )
-        waited = np.maximum(replayed.started - arrivals, 0.0).round(6)  # without errors of rounding
-        work = float((replayed.finished - replayed.started).sum()) / (1 - self.redelivered)
-        took = np.maximum.reduceat(replayed.finished, self.bursts[:-1]) - arrivals[self.bursts[:-1]]
-        took = took[self._is_burst]
-        has_bursts = len(took) > 0
-        # A worker can't hold more work than there is.
-        held = min(((prefetch or 1) - 1) * seconds.mean() + seconds.max(), seconds.sum())
-        return Setting(
-            workers=workers,
-            prefetch=prefetch,
-            waited_median=float(np.median(waited)),
-            waited_95=up_to(waited),
-            waited_longest=float(waited.max()),
-            busy=min(1.0, work / (workers * (float(replayed.finished.max()) or 1.0))),
-            burst_median=float(np.median(took)) if has_bursts else None,
-            burst_longest=float(took.max()) if has_bursts else None,
-            on_time=self.target is None or self.target.share_on_time(waited) >= self.target.share,
-            held=float(held / min(self.speeds) if prefetch else (replayed.finished - arrivals).max()),
-        )
+    def _trials_with(self, prefetch: int | None) -> _PrefetchTrials:
+        if prefetch not in self._trials:
+            self._trials[prefetch] = _PrefetchTrials(self, prefetch)
+        return self._trials[prefetch]
 
     def fewest(self, prefetch: int | None, minimum: int = 1) -> int | None:
         """Return the smallest number of workers, at least ``minimum``, that meets the target, or None if none does."""
         most = min(MAX_WORKERS, len(self.workload))
         first_try = min(most, max(minimum, math.floor(self.load)))
-        return smallest(lambda workers: self.setting(workers, prefetch).on_time, minimum - 1, first_try, most)
+        return self._trials_with(prefetch).smallest_team(minimum - 1, first_try, most)
 
     def longest_queue(self, setting: Setting) -> int:
         """Return the largest number of tasks that wait at the same time, including those that workers prefetched."""
@@ -212,7 +229,7 @@ class TriedSettings:
         Otherwise, they are hours since the first task.
         """
         arrivals, began = self.workload.arrivals, self.workload.began
-        waited = np.maximum(self.replay(setting.workers, setting.prefetch).started - arrivals, 0.0)
+        waited = waits_of(self.replay(setting.workers, setting.prefetch), arrivals)
         hours = (arrivals // HOUR).astype(int)
         if began is not None:
             since_monday = (began.weekday() * 24 + began.hour) * HOUR + began.minute * 60 + began.second
@@ -221,11 +238,6 @@ class TriedSettings:
         found, edges = np.unique(hours[order], return_index=True)
         parts = np.split(waited[order], edges[1:])
         return {int(hour): up_to(part) for hour, part in zip(found, parts, strict=True)}
-
-
-def up_to(waited: Seconds) -> float:
-    """Return the time that 95 % of the tasks do not exceed."""
-    return float(np.quantile(waited, 0.95, method="inverted_cdf"))
 
 
 def bursts(arrivals: Seconds) -> list[int]:
