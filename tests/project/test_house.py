@@ -16,7 +16,10 @@ LIMIT = 120  # seconds to import everything on a busy machine
 PICTURES = ("matplotlib", "ipywidgets", "IPython", "anywidget")
 
 # What may be imported inside a function: what is heavy and not always needed …
-HEAVY = {"matplotlib", "pandas", "IPython", "ipywidgets", "anywidget", "tabulate", "traitlets", "trustme"}
+HEAVY = {
+    *("matplotlib", "pandas", "IPython", "ipywidgets", "anywidget", "tabulate", "traitlets", "trustme"),
+    "joblib",  # which the small package lacks
+}
 # … everything where nothing may be installed yet, where pytest or JupyterLab would wait for it while they start, and
 # where something heavy is needed for a picture or a file only.
 ANYTHING = (
