@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pika
 
@@ -20,12 +20,10 @@ from labkit.programs.program_lookup import works_one_by_one as works_one_by_one
 from labkit.programs.program_probes import ProgramProbes
 from labkit.programs.program_registry import MAX_PROGRAMS as MAX_PROGRAMS
 from labkit.programs.program_registry import ProgramRegistry
+from labkit.programs.program_starter import ProgramStarter
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.programs.surroundings import BrokerSession, Taps
 from labkit.tap.amqp_events import MOST_KEPT
-
-if TYPE_CHECKING:
-    from labkit.programs.program_starter import ProgramStarter
 
 CONSUMERS_TIMEOUT = 30.0  # seconds until the broker must show their consumers
 _STATE_PHRASES = {
@@ -112,9 +110,6 @@ class Programs:
         )
 
     def _starter(self) -> ProgramStarter:
-        # Most experiments start no program, so they don't wait for these modules.
-        from labkit.programs.program_starter import ProgramStarter
-
         return ProgramStarter(
             self._session,
             self._taps,
