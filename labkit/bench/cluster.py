@@ -11,7 +11,7 @@ from labkit.compare.strategies.strategy import QueueType
 from labkit.errors import NotOurBrokerError
 from labkit.exercises.lesson_09 import rate
 from labkit.lab import Lab
-from labkit.results.one_run.failover import Failover
+from labkit.results.failover import Failover
 from labkit.results.one_run.run import Run
 
 NODES = 3

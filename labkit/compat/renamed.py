@@ -139,7 +139,7 @@ SUBFOLDERS = {
         "comparison comparison_folder comparison_layout comparison_records comparison_summary"
         " comparison_table"
     ),
-    "labkit.results.one_run": "failover run simulated survival_result task_frames task_history task_popups",
+    "labkit.results.one_run": "run simulated survival_result task_frames task_history task_popups",
     "labkit.results.ranking": "doubts focus measures strategy_result unseen_work verdict",
     "labkit.results.run_facts": (
         "about_values conditions cost facts fault_records notes overhead pace run_history scaling slot_use"
@@ -469,7 +469,7 @@ ATTRIBUTES = {
         "crew": "worker_kind",
         "happenings": "scheduled_faults",
     },
-    "labkit.results.one_run.failover:Failover": {"reigns": "terms"},
+    "labkit.results.failover:Failover": {"reigns": "terms"},
     "labkit.results.one_run.survival_result:SurvivalMatrix": {"fates": "results"},
     "labkit.results.tables:Cell": {"fate": "result"},
     "labkit.tap.tcp_proxy:TcpProxy": {"ask": "call", "wires": "open_connections"},

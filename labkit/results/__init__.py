@@ -2,6 +2,7 @@
 
 # A record's `run_facts` are the base of everything else. From them come the `explanation` of `one_run`, and for
 # `comparisons` the `ranking`, the `verdict_causes` and the `verdict_wording`. `curves` has the results of studies.
+# Users import `tables` and `failover` by their paths, so those stay here.
 
 from typing import TYPE_CHECKING
 

@@ -10,7 +10,7 @@ from labkit.charts.drawing.colours import DONE, NEUTRAL, SERIES, ink_on
 from labkit.charts.drawing.look import own_style
 from labkit.charts.drawing.text_metrics import width_of
 from labkit.ledger import Counts, Kind
-from labkit.results.one_run.failover import Failover
+from labkit.results.failover import Failover
 from labkit.results.one_run.run import Run
 from labkit.results.phrases import factor_text
 

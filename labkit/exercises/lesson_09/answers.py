@@ -14,7 +14,7 @@ from labkit.ledger import Kind
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.programs.program import Program
-from labkit.results.one_run.failover import Failover
+from labkit.results.failover import Failover
 from labkit.results.one_run.run import Run
 from labkit.tasks.task import Task
 

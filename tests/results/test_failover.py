@@ -11,7 +11,7 @@ from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.loads import Loads, Sample
-from labkit.results.one_run.failover import Failover, LeaderTerm
+from labkit.results.failover import Failover, LeaderTerm
 from labkit.results.one_run.run import Run
 
 pytestmark = pytest.mark.quick
