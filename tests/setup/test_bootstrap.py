@@ -21,9 +21,10 @@ SET_UP = """import sys
 {before}
 from labkit.setup import bootstrap
 from labkit.commands import cli
-sys.modules["labkit.commands.set_up_command"] = type("set_up", (), dict(
+sys.modules["labkit.commands.checks.set_up_command"] = type("set_up", (), dict(
     __doc__="", add_arguments=lambda parser: None, run=lambda args: bootstrap.ensure_environment(["--version"]) or 0))
 cli.COMMANDS["set_up"] = ""
+cli.COMMANDS_BY_FOLDER["checks"] += ("set_up",)
 sys.exit(cli.main(["set_up"]))"""
 # Keeps a start from completing its installation until there is a file named "go".
 HOLD_INSTALLATION = """import os, time

@@ -7,7 +7,7 @@ import signal
 import nbformat
 
 from support.base.servers import free_port
-from support.browser.browsing import READY, RUN
+from support.browser.browsing import READY, RUN, keep_notebooks_as_they_are
 from support.commands.terminal import Program
 from support.notebooks.kernels import problems
 from support.waiting import until
@@ -41,6 +41,8 @@ def expose_app(config_folder):
 def stock_server(command, folder, settings_folder, **environment):
     """Run a server in this folder without any of the launcher's settings, and yield its address."""
     expose_app(settings_folder)
+    # An autosave that overlaps a test's own save makes JupyterLab ask whether to overwrite the file.
+    keep_notebooks_as_they_are(settings_folder / "lab" / "user-settings")
     environment |= {
         "JUPYTER_PATH": None,
         "JUPYTER_CONFIG_PATH": None,
