@@ -26,6 +26,7 @@ from labkit.teaching.classroom.roster import CLASS, TEACHER, Roster
 pytestmark = pytest.mark.own_broker  # it needs an administrator
 
 ADA, BEN = "learner-01", "learner-02"
+TEACHERS_HOME = os.environ.get("LABKIT_HOME", "")  # where the broker's RabbitMQ may have been downloaded
 RESULT = {"lesson": "03_acks", "question": "keep", "answer": "right"}
 PREDICTIONS = {
     "Who gets more?": ["Ben"],
@@ -114,7 +115,9 @@ def classroom(broker, members, monkeypatch, tmp_path):
             api.delete(f"queues/{CLASS}/{binding['destination']}")
 
 
-def test_answers_sent_while_the_broker_is_down_arrive_after_its_restart(broker, classroom, caplog):
+def test_answers_sent_while_the_broker_is_down_arrive_after_its_restart(
+    broker, classroom, caplog, monkeypatch
+):
     caplog.set_level(logging.DEBUG, "labkit")
     with classroom.collecting(), contextlib.closing(Dashboard(classroom.url(TEACHER))) as dashboard:
         classroom.wait_for_listeners(2)
@@ -125,6 +128,7 @@ def test_answers_sent_while_the_broker_is_down_arrive_after_its_restart(broker, 
             votes.send("vote", "Who gets more?", answer="Ben")
             until(lambda: "will try again" in caplog.text, "a failed attempt")
         finally:
+            monkeypatch.setenv("LABKIT_HOME", TEACHERS_HOME)
             broker.start(on_progress=lambda _: None)
         until(lambda: len(classroom.received) == 2, "both results")
         until(
