@@ -15,25 +15,30 @@ from labkit.alerts import RULES
 from labkit.clients.connection_classes import _REPLACEMENTS
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.strategies import support_table
+from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.strategy import named_strategies
-from labkit.compare.support import combinations
 from labkit.ledger.events import Counts
 from labkit.results.ranking.strategy_result import Result
 from labkit.tasks.reading.attributes import PRIORITY_WORDS
 from labkit.tasks.workloads import WORKLOADS
 
 Rows = list[list[str]]  # of Markdown, starting with the header
-FOLDER = Path(__file__).parent
+PAGES = sorted(Path(__file__).resolve().parents[1].rglob("*.md"))
+# A marker has a line to itself, so that a sentence can mention one.
 MARKED_TABLE = re.compile(
-    r"(?P<start><!-- table: (?P<name>\S+) -->).*?(?P<end><!-- end of table -->)", re.DOTALL
+    r"^(?P<start><!-- table: (?P<name>\S+) -->)$.*?(?P<end><!-- end of table -->)", re.DOTALL | re.MULTILINE
 )
 ATTRIBUTE = re.compile(r"^ {4}(\w+): (.+(?:\n {8}.+)*)", re.MULTILINE)
 # For the rows of the support table whose key isn't a setting's name, or doesn't say whose setting it is
 SUPPORT_LABELS = {
     support_table.SEVERAL_QUEUES: support_table.SETTINGS[support_table.SEVERAL_QUEUES].noun,
-    support_table.AUTOSCALE: "The `autoscale` strategy",
-    "autoscale.interval": "`interval` (of `autoscale`)",
     "interval": "`interval` (of `polling`)",
+}
+# The rows that autoscaling.md covers. Plain "interval" is the row of polling's setting.
+AUTOSCALE_ROWS = {
+    support_table.AUTOSCALE,
+    "autoscale.interval",
+    *(set(Autoscale.controls) - {*Strategy.controls, "interval"}),
 }
 
 
@@ -69,10 +74,10 @@ def strategy_settings() -> Rows:
 
 
 def special_settings() -> Rows:
-    """Return the settings that only one built-in strategy has."""
+    """Return the settings that only one built-in strategy has, except for those in autoscaling.md."""
     rows = [["Strategy", "Setting", "Default", "Example", "Meaning"]]
     for name, strategy in named_strategies().items():
-        if type(strategy).__module__.startswith("labkit.compare."):
+        if type(strategy).__module__.startswith("labkit.compare.") and not isinstance(strategy, Autoscale):
             own = [setting for setting in fields(strategy) if setting not in fields(Strategy)]
             rows += [[f"`{name}`", *setting_row(setting)] for setting in own]
     return rows
@@ -82,6 +87,8 @@ def support() -> Rows:
     """Return what each way of running does with the settings, with those that are treated alike in one row."""
     groups: dict[tuple[str, ...], list[str]] = {}
     for name, row in (support_table.SETTINGS | support_table.QUEUE_ARGUMENTS).items():
+        if name in AUTOSCALE_ROWS:
+            continue
         treatments = (row.processes, row.command, row.model, row.speed_up, row.code)
         label = SUPPORT_LABELS.get(name, f"`{name}`")
         if row.queue_type:
@@ -91,17 +98,6 @@ def support() -> Rows:
         groups.setdefault(tuple(treatment.value for treatment in treatments), []).append(label)
     header = ["Setting", "Processes", "Your command", "Model", "Speed-up", "pika code"]
     return [header, *([", ".join(names), *treatments] for treatments, names in groups.items())]
-
-
-def conflicts() -> Rows:
-    """Return the settings that don't work together."""
-    name = re.compile(r"\bx-[\w=-]+|\w+[_=][\w=-]+")
-    rows = [[combination.reason, "Refused"] for combination in combinations.IMPOSSIBLE]
-    rows += [[combination.reason, "Warning"] for combination in combinations.INEFFECTIVE]
-    rows += [
-        [f"uses {combination.reason}", "Refused by the model"] for combination in combinations.NOT_MODELED
-    ]
-    return [["The strategy…", "Result"], *([name.sub(r"`\g<0>`", reason), result] for reason, result in rows)]
 
 
 def workloads() -> Rows:
@@ -159,7 +155,6 @@ TABLES: dict[str, Callable[[], Rows]] = {
     "strategy-settings": strategy_settings,
     "special-settings": special_settings,
     "support": support,
-    "conflicts": conflicts,
     "workloads": workloads,
     "worker-settings": lambda: attribute_rows("Keyword", WorkerSettings),
     "counts": lambda: attribute_rows("Count", Counts),
@@ -183,5 +178,7 @@ def refreshed(page: str) -> str:
 
 
 if __name__ == "__main__":
-    for path in FOLDER.glob("*.md"):
-        path.write_text(refreshed(path.read_text(encoding="utf-8")), encoding="utf-8", newline="\n")
+    for path in PAGES:
+        page = path.read_text(encoding="utf-8")
+        if (current := refreshed(page)) != page:
+            path.write_text(current, encoding="utf-8", newline="\n")

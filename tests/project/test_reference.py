@@ -1,4 +1,4 @@
-"""The tables in docs/reference agree with the code."""
+"""The manual's reference tables agree with the code."""
 
 import re
 import runpy
@@ -38,7 +38,7 @@ def numbers(text):
 
 
 def test_every_generated_table_is_on_a_page_and_up_to_date(generator):
-    text = "".join(path.read_text("utf-8") for path in FOLDER.glob("*.md"))
+    text = "".join(path.read_text("utf-8") for path in generator["PAGES"])
     marked = [table["name"] for table in generator["MARKED_TABLE"].finditer(text)]
     assert sorted(marked) == sorted(generator["TABLES"])
     assert generator["refreshed"](text).splitlines() == text.splitlines(), "Run docs/reference/tables.py."

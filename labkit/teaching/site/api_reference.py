@@ -23,12 +23,12 @@ ENUM_DEFAULT = re.compile(r"<(\w+\.\w+): [^<>]*>")
 
 
 def write_reference(source: Path) -> None:
-    """Add the reference to the Sphinx sources in ``source``, and link to it from their docs/reference/api.md."""
+    """Add the reference to the Sphinx sources in ``source``, and link to it from the manual's table of modules."""
     modules = public_names.public_modules()
     (source / FOLDER).mkdir()
     for module in modules:
         (source / FOLDER / f"{module}.rst").write_text(module_page(module, modules), encoding="utf-8")
-    overview = source / "docs" / "reference" / "api.md"
+    overview = source / public_names.OVERVIEW
     link = rf"| [`\g<module>`](../../{FOLDER}/\g<module>.rst)"
     text = public_names.MODULE_CELL.sub(link, overview.read_text(encoding="utf-8"))
     navigation = ["```{toctree}", ":hidden:", *(f"../../{FOLDER}/{module}" for module in modules), "```"]

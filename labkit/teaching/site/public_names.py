@@ -13,13 +13,14 @@ from sphinx.pycode import ModuleAnalyzer
 
 from labkit.base.paths import ROOT
 
-# The start of a row in the table of docs/reference/api.md, which is the only list of the public modules.
+OVERVIEW = "docs/comparing/python.md"  # its last table is the only list of the public modules
+# The start of a row in that table.
 MODULE_CELL = re.compile(r"^\| `(?P<module>labkit[\w.]*)`", re.MULTILINE)
 
 
 def public_modules() -> list[str]:
-    """Return the names of the public modules, in the order of docs/reference/api.md."""
-    return MODULE_CELL.findall((ROOT / "docs" / "reference" / "api.md").read_text(encoding="utf-8"))
+    """Return the names of the public modules, in the order of the manual's table."""
+    return MODULE_CELL.findall((ROOT / OVERVIEW).read_text(encoding="utf-8"))
 
 
 def exports(module_name: str) -> dict[str, object]:

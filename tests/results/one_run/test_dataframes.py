@@ -171,7 +171,8 @@ def test_the_manual_names_every_column():
         comparison.runs[0].loads.to_dataframe(),
     ]
     columns = {re.sub(r"^(?:waiting|finish)_(.+)_seconds", r"\1", name) for frame in frames for name in frame}
-    assert columns <= {*re.findall(r"`(\w+)`", page("columns.md"))}
+    section = page("results.md").split("\n## Columns of DataFrames and CSV files\n")[1].partition("\n## ")[0]
+    assert columns <= {*re.findall(r"`(\w+)`", section)}
 
 
 def test_pandas_is_imported_only_for_a_frame():

@@ -128,7 +128,7 @@ def test_the_reference_documents_every_public_name_and_method_once(site):
 
 def test_the_manual_links_to_the_reference_the_measurements_and_the_repository(site):
     docs = site[0] / "docs"
-    assert "../../api/labkit.lab.html" in Page(docs / "reference" / "api.html").links
+    assert "../../api/labkit.lab.html" in Page(docs / "comparing" / "python.html").links
     assert "reference/measurements.html" in Page(docs / "index.html").links
     workflow = "https://github.com/owner/lab/blob/HEAD/.github/workflows/pages.yml"
     assert workflow in Page(docs / "teaching" / "website.html").links
