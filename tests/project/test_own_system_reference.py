@@ -1,9 +1,10 @@
-"""The reference pages of the judge, plan and loads have the names and the thresholds that the code uses."""
+"""The pages of the judge, plan and loads have the names and the thresholds that the code uses."""
 
 import csv
 import itertools
 import json
 import re
+import shlex
 from typing import get_args
 from xml.etree import ElementTree
 
@@ -15,6 +16,7 @@ from support.tools.recorded_api import recording, replay
 from labkit import tasks
 from labkit.alerts import rules
 from labkit.alerts.queue_activity import FAMILIES
+from labkit.commands.cli import main
 from labkit.compare.model_check import agreement, trial_race
 from labkit.exercises.lesson_08.real_prometheus import rule_file
 from labkit.judge import TRIALS, Finding, Judgement, Verdict
@@ -28,13 +30,21 @@ from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
 from labkit.tools.diagnosis.symptoms import diagnosis, flow_symptoms, loss_symptoms, setting_symptoms
 from labkit.tools.diagnosis.symptoms.findings import Problem
 from labkit.tools.judge.messages import task_file
+from labkit.tools.judge.observing.evidence import MEASURABLE
 from labkit.tools.judge.running import task_log, trial_runner
-from labkit.tools.judge.trials import alarm_trial, deadly_task, fault_trials, hanging_task, stop_trials
+from labkit.tools.judge.trials import (
+    alarm_trial,
+    deadly_task,
+    fault_trials,
+    hanging_task,
+    kill_trial,
+    stop_trials,
+)
 from labkit.tools.plan import broker_check, recommendation, stretch, worker_counts
 
-JUDGE = "judge-trials.md"
-PLAN = "workload-files.md"
-LOADS = "findings.md"
+JUDGE = "judge.md"
+PLAN = "plan.md"
+LOADS = "loads.md"
 THRESHOLDS = {
     JUDGE: [
         f"isn't consuming after {trial_runner.START_TIMEOUT:g} s",
@@ -42,6 +52,8 @@ THRESHOLDS = {
         f"it gets {trial_runner.AWAY_TIMEOUT:g} s",
         f"less than {task_log.WHOLE_WORK:.0%} of its duration ({stop_trials.FINISHED_SHARE:.0%} in",
         f"more than {task_log.ENDLESS} times, over more than {task_log.ENDLESS_SECONDS:g} s",
+        f"after {kill_trial.MAX_SECONDS_BEFORE_KILL:g} s at the latest",
+        f"unknown, that happens after {kill_trial.SHARE_BEFORE_KILL * MEASURABLE:g} s",
         f"still running after {stop_trials.SIGTERM_TIMEOUT:g} s",
         f"SIGTERM during a {stop_trials.LONG_SECONDS:g} s task",
         f"{stop_trials.MIN_LONG_SECONDS:g} to {stop_trials.MAX_LONG_SECONDS:g} seconds, for `deploy`",
@@ -108,7 +120,7 @@ def test_the_thresholds_are_those_of_the_code(name):
 
 
 def test_every_trial_is_documented():
-    assert documented(JUDGE, "Trial") == documented("judge.md", "Trials") == set(TRIALS)
+    assert documented(JUDGE, "Trial") == set(TRIALS)
 
 
 def test_the_tasks_file_has_the_documented_keys_and_its_example_can_be_read(tmp_path):
@@ -133,7 +145,7 @@ def test_each_verdict_is_written_as_documented(verdict):
         [element.tag for element in ElementTree.fromstring(result.as_junit())[0]],
         [line.split()[0].lstrip(":") for line in result.as_annotations()],
     ]
-    assert written in [list(map(code_in, row[1:])) for row in table(page(JUDGE), "Verdict")]
+    assert written in [list(map(code_in, row[1:])) for row in table(page(JUDGE), "Trial verdict")]
 
 
 def test_the_typical_verdicts_are_those_that_the_nightly_tests_expect():
@@ -170,6 +182,19 @@ def test_every_listed_column_name_matches_the_pattern_that_it_stands_for():
             choices = [part.split(", ") for part in re.split("[{}]", name)]
             for words in itertools.product(*choices):
                 assert re.fullmatch(pattern, "".join(words))
+
+
+def test_the_rows_on_the_page_are_the_first_of_the_sample():
+    sample = (ROOT / "docs" / "jobs.csv").read_text(encoding="utf-8")
+    assert sample.startswith(block(PLAN, "enqueued_at,runtime"))
+
+
+@pytest.mark.parametrize(("command", "output"), [("csv --wait", "Simulated:"), ("--strategy all", "Why:")])
+def test_plan_prints_the_output_on_the_page(command, output, capsys, monkeypatch):
+    monkeypatch.chdir(ROOT)
+    arguments = shlex.split(block(PLAN, command).partition("labkit")[2])
+    assert main([*arguments, "--no-check"]) == 0
+    assert " ".join(block(PLAN, output).split()) in " ".join(capsys.readouterr().out.split())
 
 
 def test_plan_writes_the_documented_columns(tmp_path):

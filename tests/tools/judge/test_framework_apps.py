@@ -25,7 +25,7 @@ from labkit.tools.judge.messages.task_file import read_tasks
 from labkit.tools.judge.running import trial_queue
 
 APPS = Path(__file__).parent / "apps"
-MANUAL = Path(__file__).parents[3] / "docs" / "own-system" / "frameworks.md"
+MANUAL = Path(__file__).parents[3] / "docs" / "own-system" / "judge.md"
 ENVELOPE = [sys.executable, "envelope.py"]
 
 

@@ -200,7 +200,7 @@ def standstill(
     # If several workers have other queues on their channels, the API doesn't say which of them has the messages.
     holders = names or [name for name, worker in evidence.now.workers.items() if worker.load.unacknowledged]
     if holders and all(evidence.is_busy_elsewhere(name, seconds) for name in holders):
-        return (BUSY_ELSEWHERE,)
+        return (BUSY_ELSEWHERE,)  # that rules out a missing acknowledgement, a hang and an open batch
     is_celery = "Celery" in evidence.clients
     workers = evidence.now.workers.values()
     holds_one = all(worker.load.unacknowledged <= 1 for worker in workers) or all(
@@ -302,7 +302,7 @@ def too_slow(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
         bool(evidence.batch_size) and batches,
         is_celery and turnover >= SLOW_TURNOVER and CELERY_RATE_LIMIT,
         not evidence.now.consumers and not evidence.is_polled and ON_DEMAND,
-        not single_active and capacity,
+        not single_active and capacity,  # more workers would only stand by
         is_celery and delayed(evidence),
         is_celery and CELERY_RATE_LIMIT,
         not is_celery
@@ -514,7 +514,7 @@ def _missed_heartbeats(evidence: QueueEvidence) -> Cause:
 def _timed_out(evidence: QueueEvidence) -> Cause | None:
     timeout = evidence.consumer_timeout
     if timeout is None or timeout > evidence.usual_stay:
-        return None
+        return None  # a timeout can't explain workers that mostly leave sooner
     effect = "cancels the consumer" if evidence.now.broker.version >= (4, 3) else "closes its channel"
     return Cause(
         f"A worker holds a message for longer than the consumer timeout of {whole_seconds(timeout)}, so RabbitMQ"

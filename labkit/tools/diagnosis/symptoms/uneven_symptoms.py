@@ -231,7 +231,12 @@ def _delay(name: str, load: UnevenLoad, evidence: QueueEvidence) -> float:
 
 
 def _keeps_waiting(name: str, load: UnevenLoad, evidence: QueueEvidence) -> bool:
-    """Return True if the worker's numbers don't fit a pool that starts each message as it arrives."""
+    """Return True if the worker's numbers don't fit a pool that starts each message as it arrives.
+
+    The signs are a stall, a prefetch limit that was set too late, messages held for longer than the longest task, and a
+    fixed pace. The pace only counts while the load grows for ``SUSTAINED`` seconds, or while the worker gets through at
+    least ``MAX_CONCURRENCY`` messages.
+    """
     rows = evidence.histories[name]
     if rows[-1].shared or not load.is_lasting:
         return False
@@ -249,7 +254,11 @@ def _keeps_waiting(name: str, load: UnevenLoad, evidence: QueueEvidence) -> bool
 
 
 def _stalls(loads: Sequence[Load]) -> bool:
-    """Return True if a worker that otherwise finishes each message promptly let several pile up, and caught up."""
+    """Return True if a worker that otherwise finishes each message promptly let several pile up, and caught up.
+
+    The pile is ``MIN_STALLED`` messages without an acknowledgement. The worker counts as prompt if it acknowledged as
+    many while it was reported with at most one.
+    """
     counts = ((load.acknowledged, load.balance.outstanding) for load in loads if load.balance)
     reports = [report for report, _ in itertools.groupby(counts)]
     pairs = itertools.pairwise(reports)
