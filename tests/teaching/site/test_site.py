@@ -131,7 +131,7 @@ def test_the_manual_links_to_the_reference_the_measurements_and_the_repository(s
     assert "../../api/labkit.lab.html" in Page(docs / "comparing" / "python.html").links
     assert "reference/measurements.html" in Page(docs / "index.html").links
     workflow = "https://github.com/owner/lab/blob/HEAD/.github/workflows/pages.yml"
-    assert workflow in Page(docs / "teaching" / "website.html").links
+    assert workflow in Page(docs / "teaching" / "courses.html").links
 
 
 def test_the_navigation_has_a_group_for_each_folder_of_the_manual(site):
