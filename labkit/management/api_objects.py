@@ -2,6 +2,8 @@
 
 Any field of an answer may be missing, or hold ``[]`` in place of an object, until there was some traffic. It is then 0
 or empty.
+
+Listings only request the columns that ``read`` looks up in an empty row, so it must look them all up in that case.
 """
 
 from __future__ import annotations
@@ -392,7 +394,7 @@ class Channel:
         counts = _message_counts(row)
         counts["delivered"] += _fetched(row)
         # A channel's first report is made when it opens, so that report doesn't include its consumers.
-        reported = not consumers or integer_at(row, "consumer_count") > 0
+        reported = integer_at(row, "consumer_count") > 0 or not consumers
         if client is not None and client.polled_queue:
             queues.add(client.polled_queue)
             reported = counts["delivered"] + integer_at(row, "message_stats", "get_empty") > 0

@@ -24,6 +24,7 @@ from labkit.management.api_objects import (
     Exchange,
     Overview,
     Queue,
+    Row,
     integer_at,
     object_at,
     short_node_name,
@@ -155,10 +156,7 @@ class Management(ApiClient):
 
     def queues(self, prefix: str = "") -> list[Queue]:
         """List the queues whose names begin with ``prefix``."""
-        columns = (
-            "name,type,durable,exclusive,auto_delete,arguments,effective_policy_definition,leader,node,"
-            "members,online,messages_ready,messages_unacknowledged,consumers,message_stats"
-        )
+        columns = _columns_read_by(Queue.read)
         rows = self.pages(f"queues/{self._vhost}", name=prefix, use_regex="false", columns=columns)
         return self._with_policies([row for row in rows if row.get("name", "").startswith(prefix)])
 
@@ -185,7 +183,7 @@ class Management(ApiClient):
 
     def connections(self) -> list[Connection]:
         """List the open connections to the virtual host."""
-        columns = "name,user_provided_name,user,state,node,client_properties"
+        columns = _columns_read_by(Connection.read)
         rows = self._list(f"vhosts/{self._vhost}/connections", columns=columns)
         return [Connection.read(row) for row in rows if "name" in row]
 
@@ -221,9 +219,7 @@ class Management(ApiClient):
         consumers: dict[str, list[Consumer]] = {}
         for consumer in self.consumers():
             consumers.setdefault(consumer.channel, []).append(consumer)
-        columns = (
-            "name,connection_details,message_stats,messages_unacknowledged,prefetch_count,consumer_count"
-        )
+        columns = _columns_read_by(lambda row: Channel.read(row, {}, []))
         rows = self._list(f"vhosts/{self._vhost}/channels", columns=columns)
         connections = {connection.name: connection for connection in self.connections()}
         found = [
@@ -419,6 +415,37 @@ class Management(ApiClient):
             do="Check the virtual host in the AMQP URL, which is the part after the last slash.",
             address=self.url,
         )
+
+
+class _RecordingRow(dict[str, Any]):
+    """An empty row that records which columns are looked up."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.columns: set[str] = set()
+
+    def __contains__(self, column: object) -> bool:
+        self.columns.add(str(column))
+        return False
+
+    def __missing__(self, column: str) -> str:
+        self.columns.add(column)
+        return ""
+
+    def get(self, column: str, default: Any = None, /) -> Any:
+        self.columns.add(column)
+        return default
+
+
+def _columns_read_by(read: Callable[[Row], object]) -> str:
+    """Return the ``columns`` parameter that requests everything that ``read`` looks up in an empty row.
+
+    A column that isn't requested looks just like one that has no value yet, so a list kept by hand could fall behind
+    without anybody noticing.
+    """
+    row = _RecordingRow()
+    read(row)
+    return ",".join(sorted(row.columns))
 
 
 def _quoted(name: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 import uuid
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 import pytest
 import requests
@@ -65,6 +65,22 @@ def test_overview_names_the_versions(api):
     assert overview.rabbitmq_version.split(".")[0] in ("3", "4")
     assert overview.erlang_version and overview.node
     assert overview.statistics_age in (api_objects.FRESH_AGE, api_objects.DEFAULT_AGE)
+
+
+def test_listings_request_every_column_that_their_objects_need(api, broker, queue):
+    vhost = quote(api.vhost, safe="")
+
+    def matches_the_raw_api() -> bool:
+        rows = [row for row in api.get(f"vhosts/{vhost}/connections") if row.get("timeout") == 47]
+        connections = [connection for connection in api.connections() if connection.heartbeat == 47]
+        whole_queue = api_objects.Queue.read(api.get(f"queues/{vhost}/{quote(queue, safe='')}"))
+        if not rows or whole_queue.state != "running":
+            return False
+        return connections == [*map(api_objects.Connection.read, rows)] and api.queues(queue) == [whole_queue]
+
+    # The statistics can change between two requests.
+    with brokers.connect(broker.parameters("has a heartbeat", heartbeat=47)):
+        until(matches_the_raw_api, "the listings to match the responses that have every column")
 
 
 def test_a_queue_with_special_characters_in_its_name_is_found(api, queue):
