@@ -18,6 +18,7 @@ from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.open_files import raise_file_limit
 from labkit.brokers.connection_errors import explain as explain
+from labkit.brokers.connection_errors import translating_early_reset
 from labkit.brokers.greeting import first_bytes as first_bytes
 from labkit.errors import BrokerDownError
 
@@ -63,7 +64,8 @@ def connect(parameters: pika.connection.Parameters) -> pika.BlockingConnection:
     quiet_pika()
     raise_file_limit()
     try:
-        return pika.BlockingConnection(every_node(parameters))
+        with translating_early_reset():
+            return pika.BlockingConnection(every_node(parameters))
     except (pika.exceptions.AMQPError, AMQPConnectorException, OSError, UnicodeError) as error:
         raise explain(error, parameters) from error
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import re
 import socket
 import ssl
+from collections.abc import Iterator
 from typing import Any
 
 import pika
@@ -44,6 +46,17 @@ REFUSALS: tuple[tuple[int, str, type[BrokerError], str, str], ...] = (
     (403, "", errors.AccessRefusedError, "The broker denied access",
      "Ask the broker's administrator for the missing permission (configure, write or read)."),
 )  # fmt: skip
+
+
+@contextlib.contextmanager
+def translating_early_reset() -> Iterator[None]:
+    """Raise ConnectionResetError instead of pika's ValueError if the broker resets a connection just as it opens."""
+    try:
+        yield
+    except ValueError as error:
+        if str(error).startswith("Expected connected socket") and isinstance(error.__context__, OSError):
+            raise ConnectionResetError(errno.ECONNRESET, "Connection reset by peer") from error
+        raise
 
 
 def explain(error: BaseException, parameters: pika.connection.Parameters | None = None) -> LabError:

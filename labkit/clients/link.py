@@ -19,6 +19,7 @@ from pika.exceptions import AMQPError
 from labkit.base.log import ignoring, logger
 from labkit.base.open_files import raise_file_limit
 from labkit.brokers.connection import check_parameters, every_node, explain, quiet_pika
+from labkit.brokers.connection_errors import translating_early_reset
 from labkit.clients.event_loop import EventLoop, LoopConnection
 from labkit.errors import LabError, WaitTimeoutError
 
@@ -122,7 +123,8 @@ class Link:
                 on_close_callback=self._connection_closed,
                 custom_ioloop=self.loop,
             )
-            self.loop.start()
+            with translating_early_reset():
+                self.loop.start()
         except (AMQPError, AMQPConnectorException, OSError, UnicodeError) as error:
             self.close_reason = self.close_reason or error  # raised in a callback of ours
         except AssertionError:  # pika before 1.5 raises it if an attempt to connect is cancelled

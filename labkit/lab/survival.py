@@ -26,6 +26,7 @@ from pika.exceptions import AMQPError
 
 from labkit.base.log import ignoring, logger
 from labkit.base.waiting import becomes_true
+from labkit.brokers.connection_errors import translating_early_reset
 from labkit.clients.producer import Producer
 from labkit.errors import (
     BrokerError,
@@ -463,7 +464,7 @@ class _Publisher(threading.Thread):
         self.join(timeout)
 
     def run(self) -> None:
-        with ignoring(AMQPError, OSError):
+        with ignoring(AMQPError, OSError), translating_early_reset():
             connection = pika.BlockingConnection(self._parameters)
             channel = connection.channel()
             while not self._ended.is_set():

@@ -1,7 +1,10 @@
 """Connections to the broker, and the error for each reason why there is none."""
 
+import errno
 import logging
 import socket
+from collections.abc import Iterator
+from unittest.mock import Mock
 from urllib.parse import urlsplit
 
 import pika
@@ -15,6 +18,7 @@ from labkit import brokers, management
 from labkit.brokers import usual_ports
 from labkit.brokers.connection import explain, quiet_pika
 from labkit.brokers.remote_broker import RemoteBroker
+from labkit.clients.link import Link
 from labkit.errors import (
     AccessRefusedError,
     BrokerDownError,
@@ -26,6 +30,7 @@ from labkit.errors import (
     QueueMissingError,
     VirtualHostError,
 )
+from labkit.lab import survival
 
 HANDSHAKE = 6.0  # seconds for pika
 SILENT_HANDSHAKE = 0.5  # the same for a server that never answers
@@ -229,3 +234,56 @@ def test_a_restart_to_a_taken_port_is_refused_before_the_stop(broker, monkeypatc
             broker.restart()
     assert (broker.running(), broker.address()) == (True, where)
     assert broker.uptime() >= uptime, "it was stopped"
+
+
+@pytest.fixture
+def resetting_server(monkeypatch: pytest.MonkeyPatch) -> Iterator[pika.ConnectionParameters]:
+    """A server whose connections look as if it had reset them just after accepting them."""
+
+    def not_connected(_: socket.socket) -> None:
+        raise OSError(errno.ENOTCONN, "Transport endpoint is not connected")
+
+    with server(b"AMQP\x00\x00\x09\x01") as port:
+        monkeypatch.setattr(socket.socket, "getpeername", not_connected)
+        yield pika.ConnectionParameters("127.0.0.1", port)
+
+
+def test_a_reset_while_connecting_means_that_the_broker_is_down(
+    resetting_server: pika.ConnectionParameters,
+) -> None:
+    with pytest.raises(BrokerDownError, match="was lost or couldn't be opened"):
+        brokers.connect(resetting_server)
+
+
+def test_a_client_can_reconnect_after_a_reset_while_connecting(
+    resetting_server: pika.ConnectionParameters,
+) -> None:
+    on_disconnect = Mock(side_effect=[True, False])
+    link = Link(resetting_server, is_leaving=lambda: False, on_channel=Mock(), on_disconnect=on_disconnect)
+    link.cancel_backoff()
+    link.connect()
+    assert [type(call.args[0]) for call in on_disconnect.call_args_list] == [BrokerDownError] * 2
+
+
+def test_the_publisher_without_confirms_stops_quietly_after_a_reset_while_connecting(
+    resetting_server: pika.ConnectionParameters,
+) -> None:
+    lab = Mock(**{"parameters.return_value": resetting_server})
+    publisher = survival._Publisher(lab, {}, count=1, until_cut=False)
+    publisher.run()
+    assert publisher.rounds == 0
+
+
+@pytest.mark.parametrize(
+    ("text", "context"),
+    [("bad value", OSError()), ("Expected connected socket, but getpeername() failed", AttributeError())],
+)
+def test_other_value_errors_are_not_blamed_on_the_broker(
+    monkeypatch: pytest.MonkeyPatch, text: str, context: Exception
+) -> None:
+    error = ValueError(text)
+    error.__context__ = context
+    monkeypatch.setattr(pika, "BlockingConnection", Mock(side_effect=error))
+    with pytest.raises(ValueError) as caught:
+        brokers.connect(pika.ConnectionParameters("127.0.0.1", free_port()))
+    assert caught.value is error
