@@ -47,10 +47,36 @@ ROOM_NEEDED = 1_000_000_000  # bytes: .venv takes 0.4 GB, and RabbitMQ blocks pu
 
 def missing(files: Iterable[str]) -> list[str]:
     """Return the requirements in ``files`` that this interpreter lacks or has in another version."""
+    not_installed = [file for file in files if not (INSTALLED and file == REQUIREMENTS)]
+    return _unmet(python_packages.requirements_in(not_installed))
+
+
+def unsupported_packages() -> list[str]:
+    """Return the unmet pins of the packages that this interpreter lacks, or has outside pyproject.toml's ranges."""
+    pins = missing([REQUIREMENTS])
+    if not pins or not (ranges := _supported_ranges()):
+        return pins
+    unmet = _unmet(ranges)
+    names = {_package_name(requirement) for requirement in unmet}
+    return [pin for pin in pins if _package_name(pin) in names] or unmet
+
+
+def _supported_ranges() -> list[str]:
+    """Return the dependencies in pyproject.toml, or an empty list if it's missing. Python 3.10 has no tomllib."""
+    with ignoring(FileNotFoundError):
+        project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
+        if dependencies := re.search(r"^dependencies = \[(.*?)^\]", project, re.MULTILINE | re.DOTALL):
+            return re.findall(r'^ +"(.+?)"', dependencies[1], re.MULTILINE)
+    return []
+
+
+def _package_name(requirement: str) -> str:
+    return re.split(r"[^\w.-]", requirement)[0]
+
+
+def _unmet(wanted: list[str]) -> list[str]:
     from importlib import metadata  # here, because it is slow to import and most commands do not need it
 
-    not_installed = [file for file in files if not (INSTALLED and file == REQUIREMENTS)]
-    wanted = python_packages.requirements_in(not_installed)
     try:
         from packaging.requirements import Requirement
     except ImportError:  # JupyterLab needs it, so that is missing, too
@@ -97,7 +123,7 @@ def ensure_environment(
         return
     files = [REQUIREMENTS, *also]
     inside = inside_venv()
-    if not inside and _installed_by_user(also):
+    if not inside and installed_by_user(also):
         _install_more(also, argv)
         return
     if not inside and not missing(files):
@@ -120,7 +146,7 @@ def ensure_environment(
     importlib.invalidate_caches()
 
 
-def _installed_by_user(also: Sequence[str]) -> bool:
+def installed_by_user(also: Sequence[str] = ()) -> bool:
     """Return True if pip has installed this checkout for this Python, which has or can get the packages in ``also``."""
     folders = [*site.getsitepackages()]
     if site.ENABLE_USER_SITE:

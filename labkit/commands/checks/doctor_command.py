@@ -50,7 +50,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print every result; return 1 if any check failed."""
-    lacks = bootstrap.missing([bootstrap.REQUIREMENTS])
+    lacks = bootstrap.missing([bootstrap.REQUIREMENTS]) and not _is_users_installation()
     labs_venv_is_ready = not bootstrap.inside_venv() and bootstrap.reason_to_rebuild() is None
     if lacks and (labs_venv_is_ready or bootstrap.can_switch_to_users_venv()):
         bootstrap.exec_in_venv(args.argv)
@@ -86,6 +86,11 @@ def _in_class() -> bool:
     return bool(hub_user() and os.environ.get("LABKIT_AMQP_URL"))
 
 
+def _is_users_installation() -> bool:
+    """Return True if the user has installed the lab for this Python, with supported versions of its packages."""
+    return bootstrap.installed_by_user() and not bootstrap.unsupported_packages()
+
+
 def _labkit() -> Iterator[Diagnosis]:
     yield Diagnosis(__version__)
 
@@ -99,8 +104,12 @@ def _environment() -> Iterator[Diagnosis]:
         yield Diagnosis(f"installed as a package in {sys.prefix}")
         return
     reason_to_rebuild = bootstrap.reason_to_rebuild()
-    if reason_to_rebuild and bootstrap.missing([bootstrap.REQUIREMENTS]):
-        yield Diagnosis(reason_to_rebuild, "Run `python3 -m labkit` to create the environment.", failed=True)
+    if reason_to_rebuild and bootstrap.missing([bootstrap.REQUIREMENTS]) and not _is_users_installation():
+        # With supported versions the lab can already be imported, but its commands create .venv for the pinned ones.
+        failed = bool(bootstrap.unsupported_packages())
+        yield Diagnosis(
+            reason_to_rebuild, "Run `python3 -m labkit` to create the environment.", failed=failed
+        )
     elif reason_to_rebuild:
         yield Diagnosis("this Python already has the packages, so no .venv is needed")
     else:
@@ -108,11 +117,13 @@ def _environment() -> Iterator[Diagnosis]:
 
 
 def _packages() -> Iterator[Diagnosis]:
-    absent = bootstrap.missing([bootstrap.REQUIREMENTS])
+    absent = bootstrap.unsupported_packages()
     if absent:
         # Environment markers would make the line unreadable.
         packages = dict.fromkeys(requirement.partition(";")[0].strip() for requirement in absent)
         yield Diagnosis(f"missing or the wrong version: {', '.join(packages)}", INSTALL_ADVICE, failed=True)
+    elif bootstrap.missing([bootstrap.REQUIREMENTS]):
+        yield Diagnosis("the installed versions differ from requirements.txt, but the lab supports them")
     else:
         yield Diagnosis("every package that the lab needs is installed")
 

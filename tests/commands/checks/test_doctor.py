@@ -15,6 +15,7 @@ from labkit.brokers.compose_broker import ComposeBroker
 from labkit.commands import cli
 from labkit.commands.broker import broker_command
 from labkit.commands.checks import doctor_command
+from labkit.setup import bootstrap, python_packages
 
 CHECKS = ["labkit", "Python", "environment", "packages", "Docker", "RabbitMQ", "broker", "management_API"]
 CHECKS += ["ports", "kernel", "disk", "memory"]
@@ -67,6 +68,46 @@ def doctor(monkeypatch, capsys):
         return cli.main(["doctor"]), capsys.readouterr().out
 
     return check
+
+
+@pytest.fixture
+def requiring(tmp_path, monkeypatch):
+    """A function that makes the lab pin an old tabulate and allow this range, in a checkout without a .venv."""
+
+    def require(allowed):
+        (tmp_path / "requirements.txt").write_text("tabulate==0.1\nonly-pinned==1.0\n")
+        (tmp_path / "pyproject.toml").write_text(
+            f'dependencies = [\n    "tabulate{allowed}",  # "why"\n    "other; sys_platform == \'none\'",\n]\n'
+        )
+
+    for module in (bootstrap, python_packages):
+        monkeypatch.setattr(module, "ROOT", tmp_path)
+    monkeypatch.setattr(bootstrap, "VENV", tmp_path / ".venv")
+    monkeypatch.setattr(bootstrap, "VENV_PYTHON", tmp_path / ".venv" / "python")
+    monkeypatch.setattr(bootstrap, "STAMP", tmp_path / ".venv" / "labkit.json")
+    monkeypatch.setattr(doctor_command, "CHECKS", dict(list(doctor_command.CHECKS.items())[2:4]))
+    return require
+
+
+@pytest.mark.parametrize(
+    ("allowed", "installed_by_user", "marks"),
+    [(">=0.1", True, ["ok", "ok"]), (">=0.1", False, ["note", "ok"]), ("<0.2", True, ["FAIL", "FAIL"])],
+)
+def test_newer_versions_than_the_pins_only_fail_outside_the_supported_range(
+    requiring, monkeypatch, capsys, allowed, installed_by_user, marks
+):
+    requiring(allowed)
+    monkeypatch.setattr(bootstrap, "_has_checkout", lambda _: installed_by_user)
+    assert cli.main(["doctor"]) == ("FAIL" in marks)
+    found = findings(capsys.readouterr().out)
+    assert [found[name][0][0] for name in ("environment", "packages")] == marks
+    assert "only-pinned" not in found["packages"][0][1]
+
+
+def test_the_supported_ranges_are_read_as_a_toml_parser_reads_them():
+    tomllib = pytest.importorskip("tomllib")
+    project = tomllib.loads((bootstrap.ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    assert bootstrap._supported_ranges() == project["project"]["dependencies"]
 
 
 def test_a_wrong_password_fails_with_a_remedy(broker, doctor):
