@@ -30,7 +30,7 @@ from typing import TYPE_CHECKING
 from labkit.base.lazy import lazy_attributes
 from labkit.compat import import_hook
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 __all__ = ["Lab", "Run", "Strategy", "Task"]
 
 if TYPE_CHECKING:

@@ -64,6 +64,11 @@ SAVED = {
         {"worker-1": 3, "worker-2": 2, "worker-3": 3},
         {"published": 8, "done": 8},
     ),
+    "comparison-0.10.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
+    "comparison-0.10.0/2-autoscale-1-to-3": (
+        {"worker-1": 4, "worker-2": 2, "worker-3": 2},
+        {"published": 8, "done": 8},
+    ),
 }
 COMPARISON = FOLDER / "comparison-format-4"
 
@@ -107,7 +112,7 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
     assert_same_numbers(before, now)
 
 
-@pytest.mark.parametrize("release", ["0.6", "0.7", "0.8", "0.8.0", "0.9", "0.9.0"])
+@pytest.mark.parametrize("release", ["0.6", "0.7", "0.8", "0.8.0", "0.9", "0.9.0", "0.10.0"])
 def test_a_comparison_of_a_release_opens_with_the_same_table(release, tmp_path):
     folder = FOLDER / f"comparison-{release}"
     results = saved_comparison.read(folder).results
