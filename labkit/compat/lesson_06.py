@@ -29,6 +29,7 @@ from labkit.lesson.claims import Claims
 from labkit.programs.program import Program
 from labkit.results.one_run.run import Run
 from labkit.results.one_run.task_history import TaskHistory, task_history
+from labkit.setup import node_version
 from labkit.tasks import Task
 
 CONSUME_TIMEOUT = 20.0  # seconds after which a worker of ``consume`` is stopped
@@ -205,7 +206,7 @@ def check_counted_deliveries(lab: Lab, counts: dict[tuple[str, str], int | None]
             claims[f"{way} counts on {version}"] = (counts[way, version], 2)
         claims[f"basic_nack counts only before 4.3 (this is {version})"] = (
             counts["basic_nack", version],
-            None if version >= "4.3" else 2,
+            None if node_version.parse(version) >= (4, 3) else 2,
         )
     lesson.claims(lab, claims)
 

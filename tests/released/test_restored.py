@@ -18,7 +18,7 @@ from labkit import exercises, lesson
 from labkit.alerts import Snapshot
 from labkit.charts import Chart
 from labkit.charts.drawing.chart import DPI, Style, empty_chart
-from labkit.exercises import failures, lesson_04, lesson_08, lesson_11
+from labkit.exercises import answers_06, failures, lesson_04, lesson_08, lesson_11
 from labkit.lab import Lab
 from labkit.ledger import Ledger
 from labkit.lesson import handout
@@ -148,3 +148,13 @@ def test_a_dataclass_accepts_the_earlier_name_of_a_field():
 @pytest.mark.parametrize("cls", [Chart, Lab, Ledger, Snapshot])
 def test_a_class_with_earlier_names_can_be_inspected(cls):
     assert inspect.getmembers(cls)
+
+
+def test_lesson_06_compares_versions_as_numbers(monkeypatch):
+    claims = {}
+    monkeypatch.setattr(lesson, "claims", lambda _, stated: claims.update(stated))
+    nacks = {"3.13": 2, "4.2": 2, "4.3": None, "4.10": None}
+    counts = {(way, version): 2 for way in ("basic_reject", "crash") for version in nacks}
+    counts |= {("basic_nack", version): count for version, count in nacks.items()}
+    answers_06.check_counted_deliveries(None, counts)
+    assert [counted == expected for counted, expected in claims.values()] == [True] * 12
