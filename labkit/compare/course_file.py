@@ -186,8 +186,8 @@ def run_file(path: Path, module_name: str) -> ModuleType:
 def file_error(path: Path, error: BaseException, subject: str = "") -> UsageError:
     """Return the error for an exception in the user's file, or in a ``subject`` in it, with the line that raised it."""
     cause = error.__cause__ or error
-    frames = [*traceback.extract_tb(error.__traceback__), *traceback.extract_tb(cause.__traceback__)]
-    lines = [frame.lineno for frame in frames if frame.filename == str(path)]
+    frames = [*traceback.walk_tb(error.__traceback__), *traceback.walk_tb(cause.__traceback__)]
+    lines: list[int | None] = [line for frame, line in frames if frame.f_code.co_filename == str(path)]
     reason = checks.error_text(error)
     if isinstance(error, SyntaxError) and error.filename == str(path):
         lines = [error.lineno]

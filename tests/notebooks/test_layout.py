@@ -256,10 +256,21 @@ def test_a_section_needs_no_other_one_and_leaves_the_set_up_as_it_is(path):
         assert assigned & given == set(), f"{cell.id} changes names of the set-up cell"
 
 
+class AsGenerators(ast.NodeTransformer):
+    """Keeps the variables of comprehensions local: since Python 3.12, symtable lists them in the outer scope."""
+
+    def visit_ListComp(self, node):
+        self.generic_visit(node)
+        element = ast.Tuple([node.key, node.value]) if isinstance(node, ast.DictComp) else node.elt
+        return ast.GeneratorExp(element, node.generators)
+
+    visit_SetComp = visit_DictComp = visit_ListComp
+
+
 def names(cell):
     """Return the global names that a cell uses, and those that it assigns or imports."""
     used, assigned = set(), set()
-    tables = [symtable.symtable(ast.unparse(tree(cell)), cell.id, "exec")]
+    tables = [symtable.symtable(ast.unparse(AsGenerators().visit(tree(cell))), cell.id, "exec")]
     for table in tables:
         tables += table.get_children()
         for symbol in table.get_symbols():

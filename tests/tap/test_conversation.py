@@ -76,14 +76,14 @@ def tape(broker):
                 channel.basic_publish("", "test-nowhere", b"lost", mandatory=True)
             channel.basic_get(name, auto_ack=True)
             channel.basic_qos(prefetch_count=2)
-            for method, _, _ in channel.consume(name):
-                if method.delivery_tag == 3:
-                    channel.basic_nack(method.delivery_tag)
-                elif method.delivery_tag > 5:
-                    channel.basic_reject(method.delivery_tag, requeue=False)
+            for delivery, _, _ in channel.consume(name):
+                if delivery.delivery_tag == 3:
+                    channel.basic_nack(delivery.delivery_tag)
+                elif delivery.delivery_tag > 5:
+                    channel.basic_reject(delivery.delivery_tag, requeue=False)
                     break
                 else:
-                    channel.basic_ack(method.delivery_tag)
+                    channel.basic_ack(delivery.delivery_tag)
             channel.cancel()
             channel.queue_delete(name)
         assert recorder.undecoded == 0

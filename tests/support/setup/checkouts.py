@@ -67,7 +67,11 @@ def pth_files_skipped(venv):
     """Make this environment's Python skip its .pth files, as it does when iCloud has hidden them."""
     (packages,) = venv_files.site_folders(venv)
     first = packages / "0-skip.pth"
-    first.write_text("import site; site.addpackage = lambda *_: None\n")
+    # Python 3.15 reads all the files and adds their paths before it runs any of their code.
+    first.write_text(
+        "import site, sys; site.addpackage = site.exec = lambda *_: None;"
+        " del sys.path[[path.endswith('site-packages') for path in sys.path].index(True) + 1 :]\n"
+    )
     proof = packages / "1-proof.pth"
     proof.write_text("import os; os._exit(99)\n")
     try:
