@@ -1,4 +1,4 @@
-# Publishes the course as a website on GitHub Pages. See docs/teaching/website.md.
+# Publishes the course as a website on GitHub Pages. See docs/teaching/courses.md.
 name: Website
 
 on:

@@ -33,7 +33,7 @@ python3 -m labkit send "First task." "Second task.."
 ```
 
 Add `--help` to a command to read its section of this page, or pass `--version` on its own for the lab's version.
-[On Windows](../setup/systems.md), type `py` instead of `python3`.
+[On Windows](../setup/installing.md#windows), type `py` instead of `python3`.
 
 <!-- Generated. To change it, edit the help in labkit/commands and run: {REGENERATE} -->"""
 # The parts of a help text that are shown as code.

@@ -16,7 +16,7 @@ from labkit.lesson import changes
 from labkit.lesson.cards import Passage, bullets, folded, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
 
-TRIED = ("3.10", "3.13", "4.0", "4.2", "4.3")  # versions of RabbitMQ that docs/setup/systems.md lists
+TRIED = ("3.10", "3.13", "4.0", "4.2", "4.3")  # versions of RabbitMQ that docs/setup/installing.md lists
 AS_DESCRIBED = "Your results match what this section describes."
 # The key in an output's metadata that says how many checks passed, and on which version of RabbitMQ.
 CHECKS_KEY = "labkit_checks"

@@ -3,6 +3,7 @@
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -20,10 +21,7 @@ from labkit.lab import open_labs
 pytestmark = pytest.mark.timeout(600)
 
 # The tests that run the Python blocks of other pages, which are parts of someone's own project.
-PYTHON_RUN_ELSEWHERE = {
-    "frameworks.md": "tools/judge/test_framework_apps.py",
-    "judge.md": "setup/test_install_commands.py",
-}
+PYTHON_RUN_ELSEWHERE = {"judge.md": "setup/test_install_commands.py"}
 # Every command line that begins like this is run here.
 COMMANDS_RUN_HERE = ("compare", "plan", "judge mine/")
 # The test that runs each of the other commands, with arguments of its own.
@@ -62,17 +60,13 @@ PYTHON = {
     if name not in (*PYTHON_RUN_ELSEWHERE, "tap.md", "loads.md", "production.md")
 }
 OWN_STRATEGY = block("strategies.md", "class VipLane")
-# The manual's own rows span 97 seconds, which a race would really wait for.
-JOBS = "enqueued_at,runtime,customer\n" + "".join(
-    f"2026-11-02 09:00:0{number // 8}.{number % 8},0.{1 + number % 3},{('Bakery', 'Florist')[number % 2]}\n"
-    for number in range(16)
-)
 
 
 @pytest.fixture
 def folder(broker, tmp_path, monkeypatch):
     """Run the test in a folder with the manual's files, and close the labs that it leaves open."""
-    (tmp_path / "jobs.csv").write_text(JOBS, encoding="utf-8")
+    (tmp_path / "docs").mkdir()
+    shutil.copy(ROOT / "docs" / "jobs.csv", tmp_path / "docs")
     (tmp_path / "my_file.py").write_text(OWN_STRATEGY, encoding="utf-8")
     monkeypatch.chdir(tmp_path)
     already_open = open_labs.labs()
@@ -166,7 +160,7 @@ def test_the_user_that_the_manual_creates_can_watch_a_queue(folder, broker, chan
 
 @pytest.mark.realtime
 def test_a_lesson_runs_headless(folder):
-    (line,) = re.findall(r"^    \.venv/bin/(jupyter nbconvert .*)", page("editors.md"), re.MULTILINE)
+    (line,) = re.findall(r"^    \.venv/bin/(jupyter nbconvert .*)", page("installing.md"), re.MULTILINE)
     *words, lesson = shlex.split(line)
     (folder / "mine").mkdir()
     nbformat.write(core(ROOT / "notebooks" / Path(lesson).name), folder / lesson)

@@ -133,27 +133,27 @@ def ready_according_to_the_api(broker, queue):
 
 def test_the_small_package_has_the_pytest_plugin(project, broker):
     project.install_other_packages("pip install pytest")
-    test = block("judge.md", "def test_").replace("allow=", 'trials=["works"], allow=')
+    test = block("judge.md", 'judge("worker.py"').replace("allow=", 'trials=["works"], allow=')
     (project.folder / "test_worker.py").write_text(test, encoding="utf-8")
     assert "1 passed" in project.type("pytest test_worker.py", **addresses(broker))
 
 
 @pytest.mark.parametrize("framework", ["celery", "dramatiq", "taskiq"])
 def test_a_frameworks_recipe_works_next_to_the_small_package(project, broker, framework):
-    for code in blocks("frameworks.md", "python"):
+    for code in blocks("judge.md", "python"):
         if name := re.match(r"# (\S+\.py)", code):
             (project.folder / name[1]).write_text(code, encoding="utf-8")
-    install, judge = block("frameworks.md", f'labkit judge "{framework} ').splitlines()
+    install, judge = block("judge.md", f'labkit judge "{framework} ').splitlines()
     project.install_other_packages(install)
     project.type("pip check")
     project.type(judge, "--trials", "works", **addresses(broker))
 
 
 def test_the_plan_extra_adds_labkit_plan(project):
-    (project.folder / "jobs.csv").write_text(block("plan.md", "enqueued_at"), encoding="utf-8")
+    shutil.copy(ROOT / "docs" / "jobs.csv", project.folder)
     project.type("labkit plan jobs.csv --workers 2", status=1)
     project.type("pip install " + quoted("judge.md", '"labkit[plan] @ git+URL#subdirectory=labkit"'))
-    assert "3 tasks" in project.type("labkit plan jobs.csv --workers 2 --no-check --save plan")
+    assert "36 tasks" in project.type("labkit plan jobs.csv --workers 2 --no-check --save plan")
     assert (project.folder / "plan" / "plan.png").exists()
 
 

@@ -5,7 +5,7 @@ examples:
   labkit compare --strategy prefetch=2 --strategy polling,interval=1
   labkit compare --strategy prefetch --strategy autoscale,max_workers=4
   labkit compare --workload 5,1,5,1 --fault crash:worker-1@0.3
-  labkit compare --workload jobs.csv --workers 8 --save results
+  labkit compare --workload docs/jobs.csv --workers 8 --save results
   labkit compare --workers 4 --vary utilization=0.5,0.7,0.9
   labkit compare --command "python worker.py {prefetch} {queue}"
 

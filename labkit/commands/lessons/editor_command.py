@@ -2,7 +2,7 @@
 
 RabbitMQ keeps running until you stop it with `labkit broker stop`.
 
-See docs/setup/editors.md.
+See docs/setup/installing.md.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ Playground page races recordings of every scenario. The site loads nothing from 
 With --course, it contains only that course's README.md, lessons and scenarios.
 
 You can leave your own lab running during the build. If a lesson or a recording fails, or a link is broken, the pages
-are still written, but the exit status is 1. To publish the site, see docs/teaching/website.md.
+are still written, but the exit status is 1. To publish the site, see docs/teaching/courses.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 The problems are the ones that `labkit loads` finds. They don't affect the exit status, which is 1 if an alert would be
 raised. An alert's condition has to hold for as long as its rule requires, so the command watches for up to 25 more
-seconds to see whether a problem lasts. For the rules, see docs/reference/findings.md.
+seconds to see whether a problem lasts. For the rules, see docs/own-system/loads.md.
 """
 
 from __future__ import annotations

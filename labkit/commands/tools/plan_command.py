@@ -9,10 +9,10 @@ the busiest part on your broker, with real workers.
 
 With --strategy, it compares dispatch strategies instead of prefetch counts, recommends one, and races the best two:
 
-  labkit plan jobs.csv --strategy all --wait "95% < 30s"
-  labkit plan jobs.csv --strategy prefetch --strategy my_file.py:VipLane --workers 8
+  labkit plan docs/jobs.csv --strategy all --wait "95% < 1s"
+  labkit plan docs/jobs.csv --strategy prefetch --strategy my_file.py:VipLane --workers 8
 
-See docs/own-system/plan.md.
+A clone of the lab has the sample docs/jobs.csv. See docs/own-system/plan.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""List the settings that work on their own, but not together. The reference is generated from these rows."""
+"""List the settings that work on their own, but not together."""
 
 from __future__ import annotations
 

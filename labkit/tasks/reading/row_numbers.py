@@ -1,6 +1,6 @@
 """Recognize row numbers and IDs by their values, so that they aren't taken for times in any language.
 
-docs/reference/workload-files.md has the rule.
+docs/own-system/plan.md has the rule.
 """
 
 from __future__ import annotations

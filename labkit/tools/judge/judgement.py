@@ -1,6 +1,6 @@
 """The findings of all trials of a program: for a terminal, for a notebook, and for the pages of a build.
 
-docs/reference/judge-trials.md describes the formats.
+docs/own-system/judge.md describes the formats.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Choose the strategy to recommend, by the rules in docs/reference/workload-files.md."""
+"""Choose the strategy to recommend, by the rules in docs/own-system/plan.md."""
 
 from __future__ import annotations
 

@@ -243,7 +243,7 @@ def test_a_lesson_is_accessible_and_written_for_the_web(site, page, name):
 
 
 @pytest.mark.parametrize(
-    "name", ["index", "docs/index", "docs/reference/commands", "docs/teaching/website", "api/labkit.live"]
+    "name", ["index", "docs/index", "docs/reference/commands", "docs/teaching/courses", "api/labkit.live"]
 )
 def test_the_home_page_the_manual_and_the_reference_are_accessible(site, page, name):
     page.goto(f"{site[1]}{name}.html")

@@ -1,6 +1,6 @@
 """Write a watch as JSON, and save it as a page and as charts.
 
-docs/reference/findings.md describes the fields and the files.
+docs/own-system/loads.md describes the fields and the files.
 """
 
 from __future__ import annotations

@@ -2,5 +2,5 @@
 
 The ``…_symptoms`` modules state the facts, ``causes`` lists the explanations, and ``incidents`` and ``diagnosis`` put
 them together. ``findings`` keeps them from flickering. When you change a threshold, update
-``docs/reference/findings.md``.
+``docs/own-system/loads.md``.
 """

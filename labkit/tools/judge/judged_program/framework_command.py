@@ -1,6 +1,6 @@
 """Adapt the command of a Celery or dramatiq worker, so that several copies can run side by side with a hook.
 
-docs/reference/judge-trials.md lists the changes.
+docs/own-system/judge.md lists the changes.
 """
 
 from __future__ import annotations

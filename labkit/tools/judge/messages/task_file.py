@@ -1,6 +1,6 @@
 """Read and write a file of the user's own tasks: one message per line, or JSON that describes a message.
 
-docs/reference/judge-trials.md describes the format.
+docs/own-system/judge.md describes the format.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def read_tasks(path: str | Path) -> list[UserTask]:
     """Return the tasks in a file. Raises UsageError, which names the line, for what cannot be used.
 
     Each line is a message, and so is each element of a JSON list. A JSON object whose keys are all in ``TASK_KEYS``
-    describes a message instead: docs/reference/judge-trials.md explains the keys.
+    describes a message instead: docs/own-system/judge.md explains the keys.
     """
     name = Path(path).name
     try:

@@ -1,6 +1,6 @@
 """The trial ``kill``: SIGKILL for the whole program, and then for only the child process that does the work.
 
-When memory runs out, the kernel usually kills only that child. docs/reference/judge-trials.md has the verdicts.
+When memory runs out, the kernel usually kills only that child. docs/own-system/judge.md has the verdicts.
 """
 
 from __future__ import annotations

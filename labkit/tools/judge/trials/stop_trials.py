@@ -1,6 +1,6 @@
 """The trials ``stop`` and ``deploy``: SIGTERM during a short task, and during a long one.
 
-docs/reference/judge-trials.md has the verdicts.
+docs/own-system/judge.md has the verdicts.
 """
 
 from __future__ import annotations
