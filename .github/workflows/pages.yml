@@ -26,7 +26,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - name: Look up the website's address, which may be a custom domain
         run: |
           url=$(gh api "repos/$GITHUB_REPOSITORY/pages" --jq .html_url)

@@ -27,11 +27,11 @@ jobs:
         include:
           # "node" is a private node, which the Linux runners would not use by default because they have Docker.
           - { os: ubuntu-24.04, python: "3.10", broker: node }
-          - { os: ubuntu-24.04, python: "3.13", broker: compose }
+          - { os: ubuntu-24.04, python: "3.15", broker: compose }
           - { os: ubuntu-24.04, python: "3.15", broker: node }
-          - { os: macos-15, python: "3.13", broker: node }
-          - { os: macos-15-intel, python: "3.13", broker: node } # needs older versions of three packages
-          - { os: windows-2025, python: "3.13", broker: node }
+          - { os: macos-15, python: "3.15", broker: node }
+          - { os: macos-15-intel, python: "3.15", broker: node } # needs older versions of three packages
+          - { os: windows-2025, python: "3.15", broker: node }
     steps:
       - uses: actions/checkout@v7
         with:
@@ -65,7 +65,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - name: Allow the user namespaces that a class's sandboxes need
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
@@ -83,7 +83,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - name: Allow the user namespaces that a class's sandboxes need
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: python -m labkit test --night --yes

@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 MIN_VERSION = (3, 10)
-RECOMMENDED_VERSION = "3.13"
+RECOMMENDED_VERSION = "3.15"
 
 _PYTHON_NAME = re.compile(r"python(3(\.\d+)?)?(\.exe)?$", re.IGNORECASE)
 _PLAIN_PATH = re.compile(r"[\w./\\:+-]+$")

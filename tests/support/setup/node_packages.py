@@ -5,7 +5,7 @@ import subprocess
 
 from support.runner.needs import how_to_install, missing
 
-AMQPLIB = "amqplib@2.3.1"
+AMQPLIB = "amqplib@2.4.6"
 INSTALL_LIMIT = 180  # seconds
 
 
