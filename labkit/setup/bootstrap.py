@@ -184,6 +184,8 @@ def exec_in_venv(argv: Sequence[str]) -> NoReturn:
 def _activate_venv() -> None:
     """Make this process behave as if the Python of ``.venv`` had started it. Unlike exec, this keeps its threads."""
     own_packages = {*site.getsitepackages(), site.getusersitepackages()} - {sys.prefix}
+    # conda's Python 3.15 adds a second folder of packages, which the site module doesn't list.
+    own_packages |= {folder for folder in sys.path if Path(folder).name == "site-packages"}
     sys.path[:] = [folder for folder in sys.path if not any(map(Path(folder).is_relative_to, own_packages))]
     sys._base_executable = base_python()  # type: ignore[attr-defined]
     sys.executable = str(VENV_PYTHON)
