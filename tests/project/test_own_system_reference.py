@@ -53,7 +53,7 @@ THRESHOLDS = {
         f"less than {task_log.WHOLE_WORK:.0%} of its duration ({stop_trials.FINISHED_SHARE:.0%} in",
         f"more than {task_log.ENDLESS} times, over more than {task_log.ENDLESS_SECONDS:g} s",
         f"after {kill_trial.MAX_SECONDS_BEFORE_KILL:g} s at the latest",
-        f"unknown, that happens after {kill_trial.SHARE_BEFORE_KILL * MEASURABLE:g} s",
+        f"unknown, the worker is killed after {kill_trial.SHARE_BEFORE_KILL * MEASURABLE:g} s",
         f"still running after {stop_trials.SIGTERM_TIMEOUT:g} s",
         f"SIGTERM during a {stop_trials.LONG_SECONDS:g} s task",
         f"{stop_trials.MIN_LONG_SECONDS:g} to {stop_trials.MAX_LONG_SECONDS:g} seconds, for `deploy`",
