@@ -324,7 +324,7 @@ class Broker(ABC):
                 do="Use the form amqp://user:password@host:5672/%2F. The username and password are optional.",
             ) from error
         from_url = ("host", "port", "credentials", "ssl_options", "heartbeat")
-        settings = {setting: getattr(found, setting) for setting in from_url} | {
+        settings: dict[str, Any] = {setting: getattr(found, setting) for setting in from_url} | {
             "virtual_host": self.vhost,
             "client_properties": {"connection_name": name},
             "connection_attempts": 1,

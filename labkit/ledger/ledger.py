@@ -9,7 +9,7 @@ from __future__ import annotations
 import copy
 import re
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from itertools import islice
 from typing import Any
@@ -84,7 +84,7 @@ class Ledger(EventLog):
             events: Tuples of time, kind, task ID, worker and note, optionally followed by the delivery tag.
         """
         ledger = cls()
-        rows = ((*event, 0)[:6] for event in events)
+        rows: Iterator[Any] = ((*event, 0)[:6] for event in events)
         while batch := list(islice(rows, MOST_UNSTORED)):
             ledger._append(batch, 0.0)
         times = ledger._store.columns[0]
@@ -95,7 +95,12 @@ class Ledger(EventLog):
     def __getstate__(self) -> dict[str, Any]:
         """Return the record for a pickle or a copy, with its clock stopped and without its ties to running clients."""
         with self._reading():
-            state = {**vars(self), "_ended": self.now(), "_unstored": [], "_before_cleanup": None}
+            state: dict[str, Any] = {
+                **vars(self),
+                "_ended": self.now(),
+                "_unstored": [],
+                "_before_cleanup": None,
+            }
         del state["_lock"], state["message_ids"]
         return state
 

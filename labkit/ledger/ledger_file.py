@@ -121,7 +121,7 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
             if "\\ud" in line:
                 entry = _without_surrogates(entry)
             if isinstance(entry, list):
-                at, kind, task_id, worker, note, delivery = entry if file_format > 1 else (*entry, 0)
+                at, kind, task_id, worker, note, delivery = entry if file_format > 1 else entry + [0]
                 _require(task_id is None or task_id in tasks, f"task {task_id!r} is not listed")
                 _require(
                     isinstance(worker, str | None) and isinstance(note, str | None), "a name is not a string"

@@ -252,7 +252,7 @@ class CellHooks:
         self._in_hook = True
         try:
             with execution.load:
-                execution.succeeded = self._shell.run_cell(source, store_history=False).success
+                execution.succeeded = bool(self._shell.run_cell(source, store_history=False).success)
         finally:
             self._in_hook = False
         return execution.succeeded

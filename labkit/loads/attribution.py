@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from typing import Any
 
 from labkit.base.words import natural
 from labkit.ledger import Kind, Ledger
@@ -134,7 +135,9 @@ class Attribution:
 
 def _reduced(load: Load, messages: int) -> Load:
     """Return the lower bound that remains if this many messages were an earlier run's."""
-    counts = {what: max(getattr(load, what) - messages, 0) for what in (*COUNTED, "automatic")}
+    counts: dict[str, Any] = {
+        what: max(getattr(load, what) - messages, 0) for what in (*COUNTED, "automatic")
+    }
     return replace(load, **counts, at_least=True)
 
 

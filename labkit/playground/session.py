@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Sequence
+from typing import Any
 
 from labkit.compare import Comparison, Fault, Lane, Race, RaceObserver
 from labkit.errors import UsageError
@@ -32,13 +33,14 @@ class RaceSession(RaceObserver):
         """Run every strategy. Raises CancelledError if the lab is cancelled or a cell is interrupted."""
         settings = self._settings
         tasks = settings._compare_tasks()
+        arguments: dict[str, Any] = settings._compare_arguments() | {"timeout": RUN_TIMEOUT}
         with contextlib.ExitStack() as scheduled:
             for fault in settings.faults_for_happen():
                 scheduled.enter_context(happen(self.lab, **vars(fault)))
             self.lab.compare(
                 settings.runnable_strategies(),
                 tasks,
-                **(settings._compare_arguments() | {"timeout": RUN_TIMEOUT}),
+                **arguments,
                 observers=[self, *observers],
                 on_progress=lambda _: None,
             )

@@ -152,7 +152,8 @@ def _decoder(method: Any) -> Callable[[bytes], Any]:
 def _decode_deliver(payload: bytes) -> tuple[str, int, bool]:
     """Return the consumer tag, the delivery tag and the redelivered flag."""
     end = payload[4] + 5
-    return payload[5:end].decode("utf-8", "replace"), *_TAG_AND_FLAG.unpack_from(payload, end)
+    delivery_tag, redelivered = _TAG_AND_FLAG.unpack_from(payload, end)
+    return payload[5:end].decode("utf-8", "replace"), delivery_tag, redelivered
 
 
 def _decode_ack(payload: bytes) -> tuple[int, bool]:

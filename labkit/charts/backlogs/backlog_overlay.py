@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 from matplotlib.artist import Artist
@@ -153,11 +154,17 @@ def _draw_line(panel: Panel, backlog: Backlog, style: LineStyle, end: float, mar
         times = np.append(times, end)
         counts = np.append(counts, backlog.left)
     # A solid line would hide a dashed one.
-    stroke = {**style, "marker": "", "clip_on": False, "zorder": 3 + (style["linestyle"] != "-")}
+    stroke: dict[str, Any] = {
+        **style,
+        "marker": "",
+        "clip_on": False,
+        "zorder": 3 + (style["linestyle"] != "-"),
+    }
     panel.plot(times, counts, drawstyle="steps-post", linewidth=1.7 if is_dense else 2.2, **stroke)
     if style["marker"]:
         places = marked * times[-1]
-        panel.plot(places, backlog.at(places), **(style | {"linestyle": "", "label": None, "zorder": 5}))
+        markers: dict[str, Any] = style | {"linestyle": "", "label": None, "zorder": 5}
+        panel.plot(places, backlog.at(places), **markers)
 
 
 def _extremes(times: Numbers, counts: Numbers) -> list[int]:
@@ -174,7 +181,7 @@ def _draw_pointer(panel: Panel, backlog: Backlog, label: LineLabel, end: float) 
     if backlog.left or not label.is_linked:
         return
     last = np.flatnonzero(backlog.counts >= min(label.height, np.nanmax(backlog.counts)))[-1]
-    time = backlog.times[min(last + 1, len(backlog.times) - 1)]
+    time = backlog.times[min(int(last) + 1, len(backlog.times) - 1)]
     panel.plot([time, end], [label.height] * 2, color=MIDDLE, linewidth=0.6, zorder=2)
     dot: LineStyle = {"markersize": 8, "markeredgecolor": PAPER, "clip_on": False, "zorder": 6}
     panel.plot(time, label.height, "o", color=label.style["color"], **dot)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import Any
 
 from labkit.clients.worker import State, Worker
 from labkit.errors import LabError, UsageError
@@ -196,7 +197,11 @@ class FaultInjector:
                 do="Start the worker with lab.workers, lab.processes or lab.program instead.",
             )
         name = new_worker_name([worker.name for worker in workers])
-        settings = vars(workers[-1].settings) | {"names": [name], "speed": 1.0, "crash_in": None}
+        settings: dict[str, Any] = vars(workers[-1].settings) | {
+            "names": [name],
+            "speed": 1.0,
+            "crash_in": None,
+        }
         start = partial(self._lab.workers, 1, list(workers[-1].queues), loads=False, **settings)
         self._apply(Fault(JOIN, name, fault.after), start)
 

@@ -29,11 +29,11 @@ def queue_type_of(arguments: Mapping[str, Any], default: str) -> str:
 
 def true_speed(settings: Mapping[str, Any], speed: float, pace: float) -> float:
     """Return a worker's speed at the comparison's pace. Its settings may replace both the ``speed`` and the pace."""
-    speed = settings.get("speed", speed)
+    own_speed: float = settings.get("speed", speed)
     own_pace: float = settings.get("seconds_per_dot", pace)
     if not pace or own_pace == pace:
-        return speed
-    return speed * pace / own_pace if own_pace else math.inf
+        return own_speed
+    return own_speed * pace / own_pace if own_pace else math.inf
 
 
 class BrokerFeatures(NamedTuple):

@@ -200,7 +200,7 @@ def _postpone_until_due(arrivals: Arrivals, times: Times) -> None:
         if rows.any():
             arrivals.seconds[rows] = seconds[rows]
             arrivals.stand_ins[rows] = False
-            arrivals.source += f". For {plural(rows.sum(), 'scheduled task')}, it is {label}"
+            arrivals.source += f". For {plural(int(rows.sum()), 'scheduled task')}, it is {label}"
 
 
 def _add_caveats(

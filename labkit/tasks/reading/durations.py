@@ -84,7 +84,7 @@ def _from_both(times: Times, took: str, spans: Seconds) -> Durations:
         gaps = np.isnan(durations.seconds) & ~np.isnan(spans)
         if gaps.any():
             durations.seconds = np.where(gaps, spans, durations.seconds)
-            durations.source += f". For {plural(gaps.sum(), 'task')}, it is the time from {between}"
+            durations.source += f". For {plural(int(gaps.sum()), 'task')}, it is the time from {between}"
         return durations
     if columns.chosen.took:
         return _from_column(times, took, unit)
@@ -184,7 +184,7 @@ def _from_column_alone(times: Times, candidates: list[str]) -> Durations:
         if gaps.any() and name not in columns.guessed:
             other = _from_column(times, name)
             durations.seconds = np.where(gaps, other.seconds, durations.seconds)
-            durations.source += f". For {plural(gaps.sum(), 'task')}, it is {other.source}"
+            durations.source += f". For {plural(int(gaps.sum()), 'task')}, it is {other.source}"
             durations.caveats += other.caveats
     if is_wait:
         doubt = f"`{took}` matches the time from a task's arrival to its start, so it may be the wait in the queue."

@@ -243,4 +243,5 @@ def _spread(arrived: Seconds) -> Seconds:
     if (arrived % 1).any() or not gaps.any() or np.median(gaps) > 0 or np.median(gaps[gaps > 0]) > 1:
         return arrived
     _, first, counts = np.unique(arrived, return_index=True, return_counts=True)
-    return arrived + (np.arange(len(arrived)) - np.repeat(first, counts)) / np.repeat(counts, counts)
+    fractions: Seconds = (np.arange(len(arrived)) - np.repeat(first, counts)) / np.repeat(counts, counts)
+    return arrived + fractions
