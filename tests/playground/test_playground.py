@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from conftest import opened_page
-from support.browser.browsing import READY, RUN, keep_notebooks_as_they_are, open_notebook, run_all
+from support.browser.browsing import READY, RUN, keep_notebooks_as_they_are, menu_item, open_notebook, run_all
 from support.charts.live_frames import Replay
 from support.runner.threads import new_threads
 from support.waiting import until
@@ -486,7 +486,7 @@ def test_every_scenario_fits_in_the_notebook_also_after_a_kernel_restart(page, s
     press(page, "▶ Run")
     page.locator("button:enabled", has_text=re.compile("^Kill$")).wait_for(timeout=RUN)
     page.get_by_role("menuitem", name="Kernel", exact=True).click()
-    page.get_by_role("menuitem", name="Restart Kernel and Run All Cells…").click()
+    menu_item(page, "Restart Kernel and Run All Cells…").click()
     page.locator(".jp-Dialog button.jp-mod-accept").click()
     page.get_by_text("Pick a scenario", exact=False).and_(page.locator("legend")).wait_for(timeout=RUN)
     page.get_by_label("Uneven tasks").press("ArrowDown")  # which JupyterLab must not take for itself

@@ -48,13 +48,18 @@ def open_notebook(page, url, path):
     page.get_by_text("| Idle").first.wait_for(timeout=READY)
 
 
+def menu_item(page, label):
+    """Return an item of the open menu. Its role depends on JupyterLab's version."""
+    return page.locator(".lm-Menu-item").filter(has=page.get_by_text(label, exact=True))
+
+
 def run_all(page):
     """Choose Run → Run All Cells, and wait until a cell runs or has run."""
     page.locator(".jp-Notebook").first.click(position={"x": 5, "y": 5})
     # The menu item is disabled until JupyterLab has made the notebook its current tab.
     page.locator(".lm-TabBar-tab.jp-mod-current").wait_for(state="attached", timeout=READY)
     page.get_by_role("menuitem", name="Run", exact=True).click()
-    item = page.get_by_role("menuitem", name="Run All Cells", exact=True)
+    item = menu_item(page, "Run All Cells")
     # A click triggers the active item, and JupyterLab only activates one after it has seen the mouse move.
     item.hover()
     item.and_(page.locator(".lm-mod-active")).click(timeout=READY)
