@@ -7,6 +7,7 @@ import { addPresenting } from "./presenting.js";
 import { addSavedWidgets } from "./saved_widgets.js";
 import { ignoreOutdatedSetting } from "./slides_setting.js";
 import { addStepping } from "./stepping.js";
+import { addSubshells } from "./subshells.js";
 import { addTour } from "./tour.js";
 
 /** Close the Launcher that JupyterLab opens next to the document that the address asks for. */
@@ -28,6 +29,7 @@ export default {
   autoStart: true,
   activate(app) {
     addSavedWidgets(app); // before JupyterLab reopens any notebook
+    addSubshells(app);
     if (startedByLab) ignoreOutdatedSetting(app.serviceManager);
     app.restored.then(() => {
       // Voila, which serves the playground, loads extensions too, but has no notebook editor.
