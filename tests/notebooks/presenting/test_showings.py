@@ -18,7 +18,7 @@ from labkit.teaching.classroom.voting.server import voting_server
 
 pytestmark = pytest.mark.timeout(600)
 
-OLDEST = "jupyterlab==4.2.7"
+OLDEST = ("jupyterlab==4.2.7", "httpx", "httpcore")  # with the dependencies that JupyterLab 4.7 has replaced
 HOST_NAME = "teaching-laptop-0042.wireless.engineering.example.edu"
 EXPERIMENT = """import os, time
 with open({log!r}, "a") as log:
@@ -151,7 +151,7 @@ def version_options(request, tmp_path_factory, installation):
         yield []
         return
     prefix = tmp_path_factory.mktemp("jupyterlab")
-    arguments = ["--python", sys.executable, "--no-deps", "--target", str(prefix), OLDEST]
+    arguments = ["--python", sys.executable, "--no-deps", "--target", str(prefix), *OLDEST]
     python_packages.prepare_uv().install(arguments, "Installing the oldest JupyterLab")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PYTHONPATH", str(prefix), prepend=os.pathsep)
