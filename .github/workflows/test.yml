@@ -84,6 +84,9 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26" # for ESLint, and for the sample workers in JavaScript
       - name: Allow the user namespaces that a class's sandboxes need
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: python -m labkit test --night --yes
