@@ -50,7 +50,7 @@ class Result:
         redelivered: The number of deliveries that had the ``redelivered`` flag.
         done_twice: The number of tasks that were finished more than once.
         lost: The number of tasks that were lost.
-        workers: The number of workers. With an autoscaler, a worker and its later namesakes count as one.
+        workers: The number of workers. With an autoscaler, workers that reuse a name count as one.
         arrives: True if the tasks arrived over time instead of all at once.
         bursts: For each burst, the time from its first task until its last task finished.
         too_short: The number of tasks that were too short to time reliably.
