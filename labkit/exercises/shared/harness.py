@@ -345,6 +345,8 @@ class FunctionTrial:
                 connection.process_data_events(time_limit=0.01)
 
     def _expect_consumer(self, call: Call) -> None:
+        if not self.wire.all(amqp_events.Subscribed):
+            self._flush()  # the tap records a subscription only when its consume-ok arrives
         for error in self.program.errors:
             if isinstance(error, Wrong):
                 raise error

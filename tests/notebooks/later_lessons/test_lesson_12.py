@@ -17,6 +17,7 @@ from labkit.exercises import Mark, lesson_12
 from labkit.exercises.lesson_12 import answers as answers_12
 from labkit.exercises.shared import harness
 from labkit.tap import amqp_events
+from labkit.tap.byte_forwarder import ByteForwarder
 from labkit.tap.connection_observer import ACK as ACK_METHOD_ID
 from labkit.tap.connection_observer import ConnectionObserver
 
@@ -231,7 +232,32 @@ def test_the_silence_before_a_function_starts_is_not_held_against_it(broker, mon
         until(lambda: trial.quiet(harness.QUIET_TIMEOUT + harness.SETTLING_TIME), "a long silence")
         subscription = threading.Timer(0.4, channel.basic_consume, [queue, print])
         trial.consume(until=lambda: bool(trial.consumer_count(queue)), function=subscription.start)
+        subscription.join()
         assert trial.consumer_count(queue) == 1
+
+
+def test_a_subscription_counts_while_its_confirmation_is_in_flight(broker, monkeypatch):
+    """RabbitMQ counts a consumer before it sends consume-ok, and the tap records it only after that."""
+    consume_ok = pika.spec.Basic.ConsumeOk.INDEX.to_bytes(4, "big")
+    send = ByteForwarder.send
+    delayed_frames = []
+
+    def delay_consume_ok(forwarder, data):
+        is_consume_ok = data[7:11] == consume_ok  # the method's id follows the frame's 7-byte header
+        if is_consume_ok:
+            delayed_frames.append(data)
+        forwarder.set_delay(5 * harness.SETTLING_TIME if is_consume_ok else 0)
+        send(forwarder, data)
+
+    monkeypatch.setattr(ByteForwarder, "send", delay_consume_ok)
+    monkeypatch.setattr(harness, "is_for_blocking", lambda answer: False)
+    with harness.FunctionTrial(lambda: None) as trial:
+        queue = trial.queue()
+        subscription = threading.Thread(target=trial.channel().basic_consume, args=[queue, print])
+        trial.consume(until=lambda: bool(trial.consumer_count(queue)), function=subscription.start)
+        subscription.join()
+        assert len(trial.wire.all(amqp_events.Subscribed)) == 1
+    assert len(delayed_frames) == 1
 
 
 def test_an_answer_is_judged_by_the_whole_record_when_the_tap_is_slow_to_write_it(broker, monkeypatch):
