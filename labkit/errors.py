@@ -165,7 +165,7 @@ class ResourceAlarmError(BrokerError):
 
 
 class ForeignQueueError(BrokerError):
-    """The queue exists, but the lab didn't declare it and therefore won't delete or redeclare it."""
+    """The queue exists, but the lab didn't create it, and therefore won't use, change or delete it."""
 
 
 class QueueMismatchError(BrokerError):

@@ -19,6 +19,7 @@ from labkit.errors import (
     AccessRefusedError,
     BrokerDownError,
     BrokerError,
+    ForeignQueueError,
     LabError,
     QueueMissingError,
     ResourceAlarmError,
@@ -258,7 +259,9 @@ class Producer(threading.Thread):
 
     def _on_disconnect(self, error: LabError) -> bool:
         self.error = error
-        self._failed = isinstance(error, UsageError | QueueMissingError | AccessRefusedError)
+        self._failed = isinstance(
+            error, UsageError | QueueMissingError | AccessRefusedError | ForeignQueueError
+        )
         return self.reconnect and not self._failed
 
     def _record_unpublished(self) -> None:
@@ -309,7 +312,7 @@ class Producer(threading.Thread):
             return True
         try:
             route = _valid_route(choose(task), f"route for task {task.id}", self.exchange)
-        except UsageError as error:
+        except (UsageError, ForeignQueueError) as error:
             self._link.close(error)
             return False
         except Exception as error:  # pika would take it for a broken connection, and reconnect

@@ -118,6 +118,7 @@ def _wait(
     with waiting(label, shown=progress) as show:
         while True:
             experiment.raise_if_ended()
+            session.ownership.raise_refusal()
             for producer in experiment.producers:
                 producer.raise_if_stuck()
             # A stalled broker answers late, and before it catches up, so only a check that begins later proves quiet.

@@ -19,9 +19,17 @@ from labkit.base.waiting import POLL_INTERVAL
 from labkit.base.words import plural
 from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.intake import queue_names
-from labkit.clients.producer import Producer
+from labkit.clients.producer import Producer, Route
+from labkit.clients.retries import Retries
 from labkit.clients.worker import State, Worker
-from labkit.errors import BrokenProgramError, BrokerError, CancelledError, ManagementError, WaitTimeoutError
+from labkit.errors import (
+    BrokenProgramError,
+    BrokerError,
+    CancelledError,
+    LabError,
+    ManagementError,
+    WaitTimeoutError,
+)
 from labkit.lab import retry_queues
 from labkit.lab.fault_schedule import Fault
 from labkit.lab.final_depths import FinalDepths
@@ -84,8 +92,12 @@ class Experiment:
         self.measure_taps()
 
     def use(self, queue: str, *, fresh: bool = False, delays: bool = False) -> None:
-        """Count this queue's messages, too. A ``fresh`` queue never had any; ``delays``: see ``delay_queues``."""
+        """Count this queue's messages, too. A ``fresh`` queue never had any; ``delays``: see ``delay_queues``.
+
+        Raises ForeignQueueError for somebody else's queue.
+        """
         if queue not in self.queues:
+            self._session.check_ours(queue)
             self.queues.append(queue)
             self.depths.begin(queue, fresh=fresh)
             if delays:  # it has no consumers, and the messages that leave it are not lost
@@ -164,6 +176,8 @@ class Experiment:
         polled_queue = "" if settings.get("poll_interval") is None else queues[0]
         started = []
         with self._adding_clients(), self._session.reuse_connections():
+            for name in (*queues, *_queues_for_failures(settings)):
+                self._session.ownership.check_queue(self._vhost_of(parameters), name)
             for name in queues:
                 self.use(name)
             if loads:
@@ -187,6 +201,12 @@ class Experiment:
             for worker in started:
                 worker.ledger.routing.roster.amend(worker.name, latency=latency)
         return started
+
+    def _vhost_of(self, parameters: pika.ConnectionParameters | None) -> str:
+        """Return the virtual host in which a client with these parameters works. A tap checks any other itself."""
+        if parameters is None or isinstance(check_parameters(parameters), labkit.tap.TapParameters):
+            return self._session.broker.vhost
+        return parameters.virtual_host
 
     @contextlib.contextmanager
     def _adding_clients(self) -> Iterator[None]:
@@ -269,6 +289,9 @@ class Experiment:
     ) -> list[Program]:
         self._session.raise_if_cancelled()
         self._session.depth(queue)  # QueueMissingError now; a worker process would declare it
+        self._session.ownership.check_queue(self._vhost_of(parameters), queue)
+        if settings.get("on_error") == "dead-letter":
+            self._session.reserve(f"{queue}.dead-letters")
         self.use(queue)
         if loads:
             self._prepare_sampler()
@@ -284,8 +307,6 @@ class Experiment:
         if parameters is None and not self._taps:
             self.missing.others = True
         self._start_sampler()
-        if settings.get("on_error") == "dead-letter" and queue in self._session.declared:
-            self._session.reserve(f"{queue}.dead-letters")
         return started
 
     def add_programs(
@@ -293,7 +314,7 @@ class Experiment:
     ) -> list[Program]:
         self._session.raise_if_cancelled()
         if consumers is not None:
-            valid_queue_name(consumers)
+            self._session.check_ours(valid_queue_name(consumers))
             # Before the program can take any of the messages that are already there.
             self.depths.begin(consumers, fresh=False)
             self._prepare_sampler()
@@ -301,7 +322,8 @@ class Experiment:
             tap = self._taps.open(self._session, self.ledger, port=0, loads=False)
             tap.is_automatic = True
             self.at_end.callback(tap.close)
-        started = self.programs.start(command, count, consumers=consumers, use_tap=use_tap, **settings)
+        with self._session.ownership.explaining_failures():
+            started = self.programs.start(command, count, consumers=consumers, use_tap=use_tap, **settings)
         if consumers is not None:
             self.use(consumers)
             self.process_queues.update({one: consumers for one in started if self.programs.probes.polls(one)})
@@ -323,12 +345,16 @@ class Experiment:
         number = len(self.producers) + 1
         name = "producer" if number == 1 else f"producer-{number}"
         with self._adding_clients():
+            check = partial(self._check_route, self._vhost_of(parameters), settings["exchange"])
+            if callable(choose := settings["routes"]):
+                settings = {**settings, "routes": lambda task: check(choose(task))}
             parameters = parameters or self._session.parameters(name)
             producer = Producer(
                 parameters, queue, workload, ledger=self.ledger, name=name, pending=True, **settings
             )
             try:
                 for target in producer.queues:
+                    check(Route(target))
                     self.use(target)
             except BaseException:
                 self.ledger.add(producer.workload)  # nothing will publish them
@@ -340,6 +366,12 @@ class Experiment:
             self._session.raise_if_cancelled()
         return producer
 
+    def _check_route(self, vhost: str, exchange: str, route: Route) -> Route:
+        """Return the route, unless it could lead to somebody else's queue. The producer reports an invalid one."""
+        if isinstance(route, Route) and isinstance(route.queue, str):
+            self._session.ownership.check_route(vhost, exchange, route.queue)
+        return route
+
     def replay(self, parked: str, to: str) -> int:
         """Move the messages in the queue ``parked`` to the queue ``to``, and return how many there were."""
         self._session.check_ours(parked, to)
@@ -350,7 +382,11 @@ class Experiment:
 
     def wait_until(self, condition: Callable[[], object], description: str, timeout: float) -> None:
         """Wait until the condition is true, or a program's bug has left the experiment stuck; see ``Lab.wait``."""
-        check = self.programs.probes.raise_if_stuck
+
+        def check() -> None:
+            self._session.ownership.raise_refusal()
+            self.programs.probes.raise_if_stuck()
+
         try:
             self._session.wait_until(condition, description, timeout, self.state, check)
         except BrokenProgramError:
@@ -433,6 +469,8 @@ class Experiment:
         # Connections that end now are not crashes: the taps record them in a ledger that is thrown away.
         self._taps.record_in(Ledger(self._session.message_ids))
         self._stop_parts()
+        with ignoring(LabError):  # it must not fail the next experiment
+            self._session.ownership.raise_refusal()
 
     def _stop_parts(self) -> None:
         # An ExitStack runs these in reverse order.
@@ -470,6 +508,14 @@ class Experiment:
         if (sampler := self.sampler) is not None:
             with ignoring(WaitTimeoutError):
                 sampler.stop(timeout=0)
+
+
+def _queues_for_failures(settings: Mapping[str, Any]) -> list[str]:
+    """Return the queues to which workers with these settings publish failed tasks. The worker reports invalid ones."""
+    queues = [settings.get("dead_letter_queue")]
+    if isinstance(retries := settings.get("retries"), Retries):
+        queues += [retries.queue, retries.parked, *map(retries.waiting_room, retries.delays)]
+    return [queue for queue in queues if queue and isinstance(queue, str)]
 
 
 def _describe_worker(worker: Worker) -> str:

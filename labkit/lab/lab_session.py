@@ -60,11 +60,11 @@ class LabSession:
         """Start out in this virtual host, with nothing declared."""
         self.vhost = vhost
         self.broker = vhost.broker
+        self.ownership = vhost.ownership
         self.management = management.of(self.broker)
         self.message_ids = MessageIds()
         self.declared: dict[str, float] = {}  # the lab's queues, and when each was declared (monotonic)
         self._exchanges: set[str] = set()
-        self._reserved: set[str] = set()  # names by which a program may have declared an exchange
         self._policies: set[str] = set()
         self._cancelled = threading.Event()
         self._thread = threading.local()  # ``connections``: those that this thread reuses
@@ -185,10 +185,23 @@ class LabSession:
 
     def reserve(self, name: str) -> str:
         """Return the name, and count what a program declares by it as the lab's own."""
-        self.check_ours(name)
-        self.declared.setdefault(valid_queue_name(name), time.monotonic())
-        self._reserved.add(name)
+        self.ownership.claim_queue(self.broker.vhost, valid_queue_name(name))
+        self.declared.setdefault(name, time.monotonic())
+        with ignoring(ForeignQueueError):  # a queue may have the same name as somebody else's exchange
+            self._claim_exchange(name)
+        if not self.vhost.is_own:
+            with ignoring(AccessRefusedError):  # this user can't make one
+                self._claim_policy(name)
         return name
+
+    def _claim_exchange(self, name: str) -> None:
+        self.ownership.claim_exchange(self.broker.vhost, name)
+        self._exchanges.add(name)
+
+    def _claim_policy(self, name: str) -> None:
+        if name not in self._policies and name in self.management.policies():
+            raise UsageError(f"A policy named {name!r} already exists.", do="Choose another name.")
+        self._policies.add(name)
 
     def full_name(self, short: str) -> str:
         """Return the name that a queue or an exchange has at the broker."""
@@ -197,31 +210,27 @@ class LabSession:
     def declare(self, queue: str, arguments: Mapping[str, Any], *, durable: bool = True) -> None:
         """Declare an empty queue; one of this name that the lab has declared is deleted first."""
         with self.reuse_connections():
+            self.ownership.check_arguments(self.broker.vhost, arguments)
             self.delete(valid_queue_name(queue))
             # The queue is the lab's even if an interrupt comes before the broker's reply.
             self.declared[queue] = time.monotonic()
+            if not self.vhost.is_own:
+                self.ownership.queues.add((self.broker.vhost, queue))
             with self.channel() as channel:
                 channel.queue_declare(queue, durable=durable, arguments=dict(arguments))
         self.declared[queue] = time.monotonic()
 
     def declare_exchange(self, exchange: str, exchange_type: str) -> None:
         """Declare a durable exchange without bindings; one of this name that the lab has declared is deleted first."""
-        is_ours = self.vhost.is_own or exchange in self._exchanges or exchange in self._reserved
-        if not is_ours and exchange in self.management.exchanges(exchange):
-            raise UsageError(
-                f"An exchange named {exchange!r} already exists, and this lab didn't declare it.",
-                do="If you don't need that exchange, delete it in the management UI. Otherwise, choose another name.",
-            )
+        self._claim_exchange(exchange)
         with self.channel() as channel:
             channel.exchange_delete(exchange)
-            self._exchanges.add(exchange)
             channel.exchange_declare(exchange, exchange_type, durable=True)
 
     def check_ours(self, *queues: str) -> None:
         """Raise ForeignQueueError if another program may need one of these queues, or its messages."""
-        if not self.vhost.is_own:
-            for queue in queues:
-                self._refuse_foreign(queue)
+        for queue in queues:
+            self.ownership.check_queue(self.broker.vhost, queue)
 
     def _refuse_foreign(self, queue: str) -> None:
         """Raise ForeignQueueError if the queue exists and the lab has not declared it."""
@@ -243,10 +252,9 @@ class LabSession:
         checks.mapping("definition", definition)
         self.depth(queue)  # QueueMissingError if there is no such queue
         self.check_ours(queue)
-        if name not in self._policies and name in self.management.policies():
-            raise UsageError(f"A policy named {name!r} already exists.", do="Choose another name.")
+        self.ownership.check_arguments(self.broker.vhost, definition)
+        self._claim_policy(name)
         self.management.set_policy(name, pattern, definition)
-        self._policies.add(name)
         return name
 
     def depth(self, queue: str) -> tuple[int, int]:
@@ -285,43 +293,39 @@ class LabSession:
 
     def delete_all(self) -> None:
         """Delete the lab's queues, exchanges and policies, whichever program has declared them."""
-        exchanges, policies = self._declared_exchanges(), self._policies
         if self.vhost.is_own:
             self.declared |= {queue.name: 0.0 for queue in self.management.queues()}
-            exchanges = {name for name in self.management.exchanges() if name and not name.startswith("amq.")}
+            self._exchanges |= virtual_host.declared_exchanges(self.management)
             with ignoring(AccessRefusedError):  # this user can have made none
-                policies = {*self.management.policies()}
-        self._delete(exchanges, policies)
+                self._policies.update(self.management.policies())
+        self._delete_declared()
+        self.ownership.delete_created()
 
-    def _declared_exchanges(self) -> set[str]:
-        """Return the exchanges that the lab has declared, or a program by a name that the lab has reserved."""
-        if not self._reserved:
-            return set(self._exchanges)
-        return self._exchanges | (self.management.exchanges().keys() & self._reserved)
-
-    def _delete(self, exchanges: set[str], policies: set[str]) -> None:
-        """Delete the lab's queues, and these exchanges and policies."""
+    def _delete_declared(self) -> None:
+        """Delete the queues, exchanges and policies that this session has declared or reserved."""
+        vhost = self.broker.vhost
         with self.reuse_connections():
             for queue in list(self.declared):
                 self.delete(queue)
                 del self.declared[queue]
-        for exchange in exchanges:
+                self.ownership.queues.discard((vhost, queue))
+        for exchange in self._exchanges:
             self.management.delete_exchange(exchange)
-        for policy in policies:
-            self.management.delete_policy(policy)
+            self.ownership.exchanges.discard((vhost, exchange))
+        for policy in self._policies:
+            with ignoring(AccessRefusedError):  # the name was only reserved, by a user who can't set policies
+                self.management.delete_policy(policy)
         self._forget_declarations()
 
     def _forget_declarations(self) -> None:
         self.declared.clear()
         self._exchanges.clear()
-        self._reserved.clear()
         self._policies.clear()
 
     def adopt(self, lane: LabSession) -> None:
         """Take over what a lane couldn't delete."""
         self.declared |= lane.declared
         self._exchanges |= lane._exchanges
-        self._reserved |= lane._reserved
         self._policies |= lane._policies
         lane._forget_declarations()
 
@@ -334,6 +338,7 @@ class LabSession:
         with ignoring(BrokerError, ManagementError):
             self.vhost.close(self.delete_all)
             self._forget_declarations()
+            self.ownership.delete_created()  # by programs, in other virtual hosts
         self.management.close()
 
 

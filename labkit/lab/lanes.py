@@ -69,7 +69,7 @@ class LaneSession(LabSession):
     def delete_all(self) -> None:
         """Delete the lane's queues, exchanges and policies, and nothing else."""
         with self._lock:
-            self._delete(self._declared_exchanges(), self._policies)
+            self._delete_declared()
 
     def close(self) -> None:
         """Delete what the lane has declared. If the broker is down, the lab does that when it closes."""

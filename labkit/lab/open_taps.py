@@ -45,6 +45,7 @@ class OpenTaps(list["LabTap"]):
                 port=port,
                 topology=partial(Topology.of, session.broker),
                 vhosts=session.vhosts_for(session.broker.vhost),
+                ownership=session.ownership,
                 **settings,
             )
         except PortTakenError as error:

@@ -393,8 +393,10 @@ def fetch(
     With ``remove=False``, the messages go back into the queue, marked as redelivered.
 
     Raises:
+        ForeignQueueError: The lab didn't create the queue.
         WaitTimeoutError: The queue couldn't be read within ``timeout`` seconds, for example because it has no leader.
     """
+    lab._session.check_ours(queue)
     found: list[Fetched] = []
     deadline = time.monotonic() + timeout
     while True:

@@ -139,6 +139,25 @@ class Topology:
             reached |= exchanges
         return found
 
+    def reachable_queues(self, exchange: str) -> set[str]:
+        """Return the queues that a message with some routing key or header could reach from this exchange."""
+        queues: set[str] = set()
+        visited: set[str] = set()
+        to_visit = [exchange]
+        while to_visit:
+            name = to_visit.pop()
+            if name in visited:
+                continue
+            visited.add(name)
+            if name in self._exchanges and self._exchanges[name].alternate:
+                to_visit.append(self._exchanges[name].alternate)
+            for binding in self._bindings.get(name, {}):
+                if binding.onwards:
+                    to_visit.append(binding.destination)
+                else:
+                    queues.add(binding.destination)
+        return queues
+
     def dead_letter_queues(self, queue: str, routing_keys: Iterable[str]) -> set[str]:
         """Return the queues to which this one dead-letters a message that came to it with these routing keys."""
         known = self.queues.get(queue)

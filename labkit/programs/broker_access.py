@@ -11,6 +11,7 @@ import labkit.tap
 from labkit.base import paths
 from labkit.base.ca_file import for_any_client
 from labkit.base.location import SERVES
+from labkit.brokers.ownership import Ownership
 from labkit.programs import program_environment
 from labkit.programs.program_lookup import console_python
 from labkit.programs.surroundings import BrokerSession, Taps
@@ -48,27 +49,43 @@ class BrokerAccess:
     ) -> tuple[str, dict[str, str]]:
         """Return the broker's URL and the environment variables from which programs take it.
 
-        With a ``relay``, one that knows only host and port, and so asks for the virtual host "/", gets the lab's.
+        With a ``relay``, one that knows only host and port, and so asks for the virtual host "/", gets the lab's. In a
+        virtual host that others use too, every address then leads through the guard that keeps it from their queues.
         """
-        more = {"MANAGEMENT_URL": self._session.broker.management_url or ""}
-        if parameters is None and (not use_tap or not self._taps.has_users_tap):
-            nodes = [for_any_client(address.amqp)[0] for address in self._session.broker.addresses.values()]
-            more["AMQP_URLS"] = ",".join(nodes)
+        session = self._session
+        gets_all_nodes = parameters is None and (not use_tap or not self._taps.has_users_tap)
         if parameters is None and use_tap:
             parameters = self._taps.latest_parameters
+        direct = session.parameters("program")
+        url = session.broker.amqp_url
         if parameters is None:
-            parameters = self._session.parameters("program")
-            url = self._session.broker.amqp_url
+            parameters = direct
         else:
             url = program_environment.url_with_password(parameters)
+        # A tap relays and guards by itself.
+        if relay and not isinstance(parameters, labkit.tap.TapParameters):
+            is_labs_broker = (parameters.host, parameters.port) == (direct.host, direct.port)
+            if is_labs_broker and parameters.virtual_host not in session.ownership.vhosts:
+                parameters = self._relay(parameters, session.ownership)
+                parameters.ssl_options = None  # the guard has to read the traffic, so the relay speaks TLS
+                url = program_environment.url_with_password(parameters)
+            elif parameters.virtual_host != "/" and not parameters.ssl_options:
+                parameters = self._relay(parameters, session.ownership if is_labs_broker else None)
         url, trust = for_any_client(url)
-        # A tap relays by itself. Nothing can change what a program asks for over TLS.
-        needless = isinstance(parameters, labkit.tap.TapParameters) or parameters.virtual_host == "/"
-        if relay and not (needless or parameters.ssl_options):
-            vhosts = self._session.vhosts_for(parameters.virtual_host)
-            self._relays.append(labkit.tap.TcpProxy(parameters, vhosts=vhosts))
-            parameters = self._relays[-1].parameters_to(parameters)
+        more = {"MANAGEMENT_URL": session.broker.management_url or ""}
+        if gets_all_nodes:
+            nodes = [for_any_client(address.amqp)[0] for address in session.broker.addresses.values()]
+            needs_guard = relay and session.broker.vhost not in session.ownership.vhosts
+            more["AMQP_URLS"] = url if needs_guard else ",".join(nodes)
         return url, program_environment.environment(url, parameters) | trust | more
+
+    def _relay(
+        self, parameters: pika.ConnectionParameters, ownership: Ownership | None
+    ) -> pika.ConnectionParameters:
+        """Open a relay to this address, and return the parameters that lead through it."""
+        vhosts = self._session.vhosts_for(parameters.virtual_host)
+        self._relays.append(labkit.tap.TcpProxy(parameters, vhosts=vhosts, ownership=ownership))
+        return self._relays[-1].parameters_to(parameters)
 
     def _management_url(self) -> str:
         """Return the URL of the management API with user and password; "" if there is none."""

@@ -31,8 +31,11 @@ def plain_environment() -> dict[str, str]:
 
 def environment(url: str, parameters: pika.connection.Parameters) -> dict[str, str]:
     """Return this Python's environment, with the broker's address in the variables that programs read."""
+    inherited = plain_environment()
+    if inherited.get("LABKIT_AMQP_URL"):  # or else `labkit worker` would bypass the tap
+        inherited["LABKIT_AMQP_URL"] = url
     return {
-        **plain_environment(),
+        **inherited,
         **dict.fromkeys(URL_VARIABLES, url),
         **dict.fromkeys(HOST_VARIABLES, parameters.host),
         **dict.fromkeys(PORT_VARIABLES, str(parameters.port)),

@@ -70,6 +70,7 @@ class StartupWatch:
                 return True
             before = min(before, consumers)  # one that was killed just now was still counted
             self._session.raise_if_cancelled()
+            self._session.ownership.raise_refusal()
             have_subscribed = [self._is_past_subscribing(copy, queue) for copy in started]
             return suspicions.has_lasted(queue, all(have_subscribed), EARLY_EXIT_TIME)
 

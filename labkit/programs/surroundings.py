@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 import pika
 
 from labkit.brokers import Broker
+from labkit.brokers.ownership import Ownership
 from labkit.programs.program import Program
 
 if TYPE_CHECKING:
@@ -20,6 +21,7 @@ class BrokerSession(Protocol):
     """The lab's access to its broker; see ``LabSession``."""
 
     broker: Broker
+    ownership: Ownership
 
     def parameters(self, name: str) -> pika.ConnectionParameters: ...
 

@@ -16,6 +16,8 @@ from pika import frame, spec
 
 from labkit.base.log import ignoring
 from labkit.base.words import as_text
+from labkit.brokers.ownership import Ownership
+from labkit.errors import LabError
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
 from labkit.management.api_objects import TAP_ID
@@ -24,11 +26,14 @@ from labkit.tap.amqp_frames import MethodRewriter
 from labkit.tap.byte_forwarder import ByteForwarder
 from labkit.tap.connection_observer import ConnectionObserver
 from labkit.tap.names import ClientProgram
+from labkit.tap.queue_guard import QueueGuard
 from labkit.tap.traffic_recorder import TrafficRecorder
 
 RESET_ON_CLOSE = struct.pack("ii", 1, 0)  # SO_LINGER: closing sends an RST
 UNKNOWN_TAG = 1 << 53  # no delivery has it
 CUT_AFTER = 0.02  # seconds: what was forwarded before a swallowed acknowledgement still arrives
+REFUSAL_TIME = 0.5  # seconds for a client to read why it's refused, before its socket is closed
+MAX_REASON = 255  # bytes that AMQP allows for that reason
 FindProgram = Callable[[int], Awaitable[ClientProgram]]  # by the port that it connects from
 EventListener = Callable[[int, Any], object]  # gets the number of the connection, and an event
 
@@ -90,12 +95,14 @@ class ProxiedConnection:
         heartbeat: int | None = None,
         vhosts: Mapping[str, str] | None = None,
         marked: bool = False,
+        ownership: Ownership | None = None,
     ) -> None:
         """``connect`` connects a protocol to the broker; without a ``recorder`` all bytes pass unseen.
 
         ``on_bytes`` gets all bytes of both directions as they arrive, ``on_event`` what they mean. ``heartbeat``
         (seconds) is proposed to the client instead of the broker's own. A client that asks for one of the ``vhosts``
-        gets the one that this is mapped to. If it is ``marked``, the client's properties get a TAP_ID.
+        gets the one that this is mapped to. If it is ``marked``, the client's properties get a TAP_ID. With an
+        ``ownership``, a client that tries to use somebody else's queue is disconnected.
         """
         self.number = next(_connection_numbers)
         self.pid: int | None = None  # of its program, if that had to be looked up
@@ -110,6 +117,15 @@ class ProxiedConnection:
         self.forwarders: dict[bool, ByteForwarder] = {}
         self._mark = uuid.uuid4().hex if marked else ""
         self._rewriters = _rewriters(heartbeat, vhosts, self._mark)
+        self._guard = None
+        if ownership is not None:
+            self._guard = QueueGuard(
+                ownership,
+                lambda asked: (vhosts or {}).get(asked, asked),
+                send=lambda data: self.forwarders[True].send(data),
+                refuse=self._refuse,
+                set_reading=partial(self.sides[True].set_reading, reason="a request is being checked"),
+            )
         self._swallowing: bool | None = None  # the side whose next basic.ack is swallowed
         self._muted: bool | None = None  # the side from which nothing is forwarded any more
         self._early: list[bytes] = []  # from the client, while the broker is being connected
@@ -190,7 +206,20 @@ class ProxiedConnection:
             return
         if self._on_bytes is not None:
             self._on_bytes(data)
-        self.forwarders[client].send(data)
+        if client and self._guard is not None:
+            self._guard.from_client(data)
+        else:
+            self.forwarders[client].send(data)
+
+    def _refuse(self, error: LabError) -> None:
+        """Close the connection as the broker would if a permission were missing."""
+        transport = self.sides[True].transport
+        if transport is not None and self._guard is not None and self._guard.between_replies:
+            reason = f"ACCESS_REFUSED - {error.what}".encode()[:MAX_REASON].decode(errors="ignore")
+            close = spec.Connection.Close(spec.ACCESS_REFUSED, reason, 0, 0)
+            self._forward(False, transport.write, frame.Method(0, close).marshal())
+        self._muted = False
+        self._loop.call_later(REFUSAL_TIME, self.close)
 
     def _forward(self, client: bool, write: Callable[[bytes], object], data: bytes) -> None:
         """Write bytes to the other side, and observe them. Normally the write comes first, so that nobody waits."""
@@ -202,6 +231,8 @@ class ProxiedConnection:
             self._rewriters[client] = [rewriter for rewriter in rewriters if not rewriter.done]
         if client:
             self.observer.heartbeats.client_sent(time.monotonic())
+        elif self._guard is not None:
+            self._guard.from_broker(data)
         if self._recorder is None or self.observer.opaque:
             write(data)
         elif self._swallowing is client:

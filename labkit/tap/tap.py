@@ -13,6 +13,7 @@ import pika
 from labkit.base import checks
 from labkit.base.log import ignoring, logger
 from labkit.base.ports import LOOPBACK
+from labkit.brokers.ownership import Ownership
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.ledger.dead_ends import record_dead_ends
@@ -65,6 +66,7 @@ class Tap(TcpProxy):
         on_event: Called in the tap's thread with a connection's number and an event from ``labkit.tap.amqp_events``.
         heartbeat: The heartbeat timeout to propose to clients in place of the broker's, in seconds.
         vhosts: A mapping from the virtual host that a client asks for to the one that it gets.
+        ownership: A lab's record of what it has created. Clients are then kept away from all other queues.
 
     Attributes:
         parameters: The ``TapParameters`` that clients use to connect through the tap.
@@ -97,7 +99,6 @@ class Tap(TcpProxy):
         (1, 1)
     """
 
-    _decodes = True
     _marks_connections = False  # True: it adds TAP_ID to each client's properties
 
     def __init__(
@@ -114,6 +115,7 @@ class Tap(TcpProxy):
         on_event: EventListener | None = None,
         heartbeat: int | None = None,
         vhosts: Mapping[str, str] | None = None,
+        ownership: Ownership | None = None,
     ) -> None:
         if not isinstance(ledger, Ledger):
             raise checks.refused("ledger", ledger, "Use a labkit.ledger.Ledger.")
@@ -137,6 +139,7 @@ class Tap(TcpProxy):
             certificate=certificate,
             on_bytes=on_bytes,
             vhosts=vhosts,
+            ownership=ownership,
             heartbeat=heartbeat,
             on_event=on_event,
             recorder=self._recorder,

@@ -63,8 +63,6 @@ class TcpProxy:
         UsageError: An argument is invalid.
     """
 
-    _decodes = False  # True: it decodes what passes, and so speaks TLS with a broker that wants that
-
     def __init__(
         self,
         parameters: pika.connection.Parameters,
@@ -256,7 +254,9 @@ class TcpProxy:
         """Connect to the first node of the broker that answers."""
 
         async def connect(node: pika.connection.Parameters) -> object:
-            tls = node.ssl_options if self._decodes else None
+            # To decode what passes, the proxy itself has to speak TLS with a broker that wants that.
+            decodes = self._options.get("recorder") is not None or self._options.get("ownership") is not None
+            tls = node.ssl_options if decodes else None
             options: dict[str, Any] = {}
             if tls is not None:
                 options = {"ssl": tls.context, "server_hostname": tls.server_hostname or node.host}

@@ -171,8 +171,8 @@ def test_an_answer_is_not_marked_when_the_tap_could_not_record_it(broker, report
 def test_a_stray_connection_to_the_tap_does_not_prevent_a_grade(broker, monkeypatch):
     start_tap = harness.start_tap
 
-    def start_visited_tap(*arguments):
-        tap = start_tap(*arguments)
+    def start_visited_tap(*arguments, **options):
+        tap = start_tap(*arguments, **options)
         with socket.create_connection(("127.0.0.1", tap.port)) as browser:
             browser.sendall(b"GET / HTTP/1.1\r\n\r\n")
             until(lambda: tap.problems, "the tap to notice the request")

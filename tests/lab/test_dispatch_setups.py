@@ -7,7 +7,7 @@ from support.waiting import until
 
 from labkit import tasks
 from labkit.clients.producer import Route
-from labkit.errors import QueueMissingError, UsageError
+from labkit.errors import ForeignQueueError, QueueMissingError, UsageError
 from labkit.lab import Lab, completion
 from labkit.management import Management
 
@@ -114,7 +114,7 @@ def test_in_a_shared_virtual_host_only_the_labs_own_exchange_is_replaced_and_del
         with lab.channel() as channel:
             channel.exchange_declare("theirs")
         queues = [lab.queue("mine")]
-        with pytest.raises(UsageError, match="An exchange named 'theirs' already exists"):
+        with pytest.raises(ForeignQueueError, match="exchange 'theirs'"):
             lab.hash_exchange("theirs", queues, [])
         lab.hash_exchange("ours", queues, [])
         lab.delete_queues()

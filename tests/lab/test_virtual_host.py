@@ -13,7 +13,7 @@ from support.commands.terminal import Program
 
 from labkit import management, tasks
 from labkit.errors import ForeignQueueError, ManagementError, UsageError
-from labkit.lab import Lab
+from labkit.lab import Lab, virtual_host
 
 
 def open_lab(lesson, broker, **settings):
@@ -108,8 +108,10 @@ def test_each_open_lab_uses_one_of_labkit_vhost_alone(broker, own_user, monkeypa
     with management.of(broker) as api:
         for name in ("company-lab", "company-lab-2"):
             api.create_vhost(name, {}, user="somebody")
-    with pika.BlockingConnection(own_user.in_vhost("company-lab").parameters("a killed lab")) as connection:
+    killed = virtual_host.open_vhost(own_user, "killed")
+    with pika.BlockingConnection(killed.broker.parameters("a killed lab")) as connection:
         connection.channel().queue_declare("orders", durable=True)
+    killed._lock.release()
     with open_lab("guest", own_user) as lab, open_lab("exercise", own_user) as other:
         for each in (lab, other):
             assert each.queue("orders") == "orders" and each.depth("orders") == (0, 0)
@@ -121,6 +123,42 @@ def test_each_open_lab_uses_one_of_labkit_vhost_alone(broker, own_user, monkeypa
             open_lab("third", own_user)
     with open_lab("third", own_user) as lab:
         assert lab.broker.vhost == "company-lab" and not lab.management.queues()
+
+
+def test_labkit_vhost_is_refused_if_it_has_contents_that_no_lab_left(broker, own_user, monkeypatch):
+    monkeypatch.setenv("LABKIT_VHOST", "company-lab")
+    with management.of(broker) as api:
+        api.create_vhost("company-lab", {}, user="somebody")
+    open_lab("earlier", own_user).close()
+    with pika.BlockingConnection(own_user.in_vhost("company-lab").parameters("company")) as connection:
+        channel = connection.channel()
+        channel.queue_declare("invoices", durable=True)
+        with pytest.raises(UsageError, match="invoices"):
+            open_lab("later", own_user)
+        channel.queue_declare("invoices", passive=True)
+        channel.queue_delete("invoices")
+    open_lab("later", own_user).close()
+
+
+def test_users_and_virtual_hosts_that_only_have_a_labs_name_are_left_alone(broker):
+    with management.of(broker) as api:
+        api.put("users/lab-eu.alice", {"password": "secret", "tags": ""})
+        api.put("vhosts/lab-eu.orders", {})
+        before = api.get("users/lab-eu.alice")
+        try:
+            with open_lab("eu", broker) as lab:
+                with pytest.raises(UsageError, match="lab-eu.orders"):
+                    lab.vhost("orders")
+                with pytest.raises(UsageError, match="lab-eu.alice"):
+                    lab.user("alice", lab.broker.vhost)
+                lab.user("bob", lab.vhost("shop"))
+                assert api.get("vhosts/lab-eu").get("default_queue_type", "classic") == "classic"
+            assert api.tenants("vhosts", "lab-eu") == ["lab-eu.orders"]
+            assert api.tenants("users", "lab-eu") == ["lab-eu.alice"]
+            assert api.get("users/lab-eu.alice") == before
+        finally:
+            api.delete_tenant("users", "lab-eu.alice")
+            api.delete_tenant("vhosts", "lab-eu.orders")
 
 
 def test_a_reserved_virtual_host_is_released_even_if_it_cannot_be_cleaned_up(broker, own_user, monkeypatch):

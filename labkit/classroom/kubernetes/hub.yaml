@@ -38,6 +38,7 @@ hub:
       OPEN_LABS = 8  # lessons that a learner can have open at the same time
       API_TIMEOUT = 30  # seconds
       LEARNER_TAGS = ["policymaker"]  # lesson 06 sets a policy
+      OURS = "Belongs to one learner"  # lessons only empty a virtual host that is recorded as the lab's
       EVERYTHING = {"configure": ".*", "write": ".*", "read": ".*"}
       # Commas separate virtual hosts, KubeSpawner expands braces, and Kubernetes expands dollar signs.
       PLAIN_NAME = re.compile(r"\w[^,{}$]*")
@@ -77,7 +78,7 @@ hub:
           labs = [f"{account}-lab-{number}" for number in range(1, OPEN_LABS + 1)]
           call_api("PUT", "users", account, content={"password": password, "tags": LEARNER_TAGS}).raise_for_status()
           for vhost in (account, *labs):
-              call_api("PUT", "vhosts", vhost, content={}).raise_for_status()
+              call_api("PUT", "vhosts", vhost, content={"description": OURS}).raise_for_status()
               call_api("PUT", "permissions", vhost, account, content=EVERYTHING).raise_for_status()
           quoted = quote(account, safe="")
           return {

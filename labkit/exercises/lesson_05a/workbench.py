@@ -181,7 +181,10 @@ class Workbench:
         variables = script.environment({"PYTHONPATH": own_modules, WORKER_VARIABLE: name})
         command = WorkerCommand(program_lookup.command_line(copy, arguments))
         parameters = self.lab.parameters(name)
-        program = TappedProgram(name, command, parameters=parameters, log=self.log, variables=variables)
+        ownership = self.lab._session.ownership
+        program = TappedProgram(
+            name, command, parameters=parameters, ownership=ownership, log=self.log, variables=variables
+        )
         self.programs.append(program)
         self._scripts[program] = script
         return program

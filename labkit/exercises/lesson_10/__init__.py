@@ -32,7 +32,7 @@ from labkit.exercises.lesson_10.tls_parties import (  # noqa: F401 - the noteboo
 from labkit.exercises.shared.call_answer import call_function
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.texts import Texts
-from labkit.lab import Lab, virtual_host
+from labkit.lab import Lab, accounts, virtual_host
 
 PASSWORD_BYTES = 8  # random bytes in a password
 SHOWN = 1100  # characters of the eavesdropped bytes
@@ -48,21 +48,25 @@ before, pager = texts.questions("before", "pager")
 def credentials(lab: Lab, name: str) -> pika.PlainCredentials:
     """Return a username and a random password for a user that the notebook is about to create.
 
-    The username starts with the name of the lab's virtual host and a dot. The lab deletes all users and virtual hosts
-    with that prefix when it closes, and the next lab does if this one is killed. A user from an earlier run of the cell
-    is deleted now, so that its permissions don't carry over.
+    The lab records the user, and deletes it when it closes. The next lab does that if this one is killed. A user from
+    an earlier run of the cell is deleted now, so that its permissions don't carry over.
 
     Raises:
-        UsageError: The lab didn't create its virtual host, so it wouldn't delete the user.
+        UsageError: The lab didn't create its virtual host, or somebody else has a user with this name.
     """
     if lab.broker.vhost not in virtual_host.of_labs(lab.management, shared=True):
         raise UsageError(
             "This lesson creates users, so the lab needs an administrator account and its own virtual host.",
             do="Unset LABKIT_AMQP_URL and LABKIT_VHOST to use the lab's own broker.",
         )
-    username = f"{lab.broker.vhost}.{name}"
+    username = accounts.reserve(lab._session, "users", name)
     lab.management.delete_tenant("users", username)
     return pika.PlainCredentials(username, f"open-sesame-{token_hex(PASSWORD_BYTES)}")
+
+
+def vhost_name(lab: Lab, name: str) -> str:
+    """Return the name for a virtual host that the notebook is about to create. The lab deletes it when it closes."""
+    return accounts.reserve(lab._session, "vhosts", name)
 
 
 # ---------------------------------------------------------------- what an eavesdropper sees

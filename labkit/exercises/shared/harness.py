@@ -20,6 +20,7 @@ from labkit import brokers
 from labkit.base.log import ignoring
 from labkit.base.waiting import becomes_true
 from labkit.brokers.connection import quiet_pika
+from labkit.brokers.ownership import Ownership
 from labkit.clients.connection_classes import DIFFERENCE
 from labkit.errors import ResourceAlarmError
 from labkit.exercises.shared.argument_mistakes import ArgumentMistake, check_arguments
@@ -80,10 +81,15 @@ class FunctionTrial:
         self._bodies: dict[int, tuple[bytes, pika.BasicProperties]] = {}
 
     def __enter__(self) -> FunctionTrial:
-        parameters = (self._broker or brokers.find()).parameters("check of an exercise")
+        broker = self._broker or brokers.find()
+        parameters = broker.parameters("check of an exercise")
+        # A wrong answer may use any name, and a broker by URL has other people's queues.
+        self._ownership = Ownership(broker) if self._broker is None and broker.kind == "remote" else None
         with contextlib.ExitStack() as stack:
+            if self._ownership is not None:
+                stack.callback(self._ownership.delete_created)
             self._queues = stack.enter_context(TrialQueues(parameters))
-            self.tap = start_tap(parameters, self._record)
+            self.tap = start_tap(parameters, self._record, ownership=self._ownership)
             stack.callback(self.tap.close)
             self._end = stack.pop_all()
         self.ready_count, self.consumer_count = self._queues.ready_count, self._queues.consumer_count
@@ -93,6 +99,8 @@ class FunctionTrial:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: Any) -> None:
         try:
             self.end_program()
+            if self._ownership is not None:
+                self._ownership.raise_refusal()
             if is_about_the_answer(error):
                 self._raise_if_broker_failed()
                 self._raise_if_unrecorded()
@@ -156,6 +164,8 @@ class FunctionTrial:
     def unique_name(self, short: str) -> str:
         """Return a name that no other queue has; if a queue of this name exists at the end, it is deleted."""
         self._queues.names.append(f"lab.check.{owner()}.{short}-{token_hex(3)}")
+        if self._ownership is not None:
+            self._ownership.queues.add((self._ownership.broker.vhost, self._queues.names[-1]))
         return self._queues.names[-1]
 
     def queue(self, short: str = "tasks", **arguments: Any) -> str:

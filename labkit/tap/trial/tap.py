@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pika
 
+from labkit.brokers.ownership import Ownership
 from labkit.ledger import Ledger
 from labkit.tap import Tap
 from labkit.tap.names import ClientProgram
@@ -21,13 +22,20 @@ class TrialTap(Tap):
 
 
 def start_tap(
-    parameters: pika.ConnectionParameters, listener: Listener, *, heartbeat: int | None = None
+    parameters: pika.ConnectionParameters,
+    listener: Listener,
+    *,
+    heartbeat: int | None = None,
+    ownership: Ownership | None = None,
 ) -> Tap:
     """Start a tap before RabbitMQ, and return it; its ``parameters`` are those for the code that is tried.
 
     ``listener`` is called with each event, ``heartbeat`` (seconds) is proposed to clients in place of RabbitMQ's own.
-    The faults are methods of the tap: ``cut``, ``silence``, ``close_channel`` and others.
+    The faults are methods of the tap: ``cut``, ``silence``, ``close_channel`` and others. With an ``ownership``, the
+    code can't use anybody else's queues.
     """
     # A program that knows only host and port asks for the ordinary virtual host.
     vhosts = {"/": parameters.virtual_host}
-    return TrialTap(parameters, Ledger(), on_event=listener, heartbeat=heartbeat, vhosts=vhosts)
+    return TrialTap(
+        parameters, Ledger(), on_event=listener, heartbeat=heartbeat, vhosts=vhosts, ownership=ownership
+    )

@@ -88,6 +88,7 @@ def judge(
 
     Raises:
         UsageError: A trial name is unknown, the program or a file doesn't exist, or no tasks could be recorded.
+        ForeignQueueError: The worker tried to use a queue that the judge didn't create. The queue is untouched.
     """
     if trials is not None and not trials:
         raise checks.refused(
@@ -123,7 +124,7 @@ def judge(
             known, lambda: TrialQueue(broker, "setup", queue, known), on_progress
         )
     finally:
-        known.delete_created(broker)
+        known.delete_created()
 
     def make_runner(name: str) -> TrialRunner:
         own = TrialQueue(broker, name, queue, known)
@@ -149,7 +150,7 @@ def judge(
             never = finding(names[0], not_shown(error.what, error.do))
             return Judgement(program, (never,), consumed=False)
         finally:
-            known.delete_created(broker)
+            known.delete_created()
     return Judgement(program, tuple(findings[name] for name in names))
 
 

@@ -9,7 +9,7 @@ from concurrent.futures import Future, ThreadPoolExecutor, as_completed, wait
 from dataclasses import replace
 from typing import NamedTuple
 
-from labkit.errors import LabError
+from labkit.errors import ForeignQueueError, LabError
 from labkit.tools.judge.judgement import Finding
 from labkit.tools.judge.observing.evidence import acknowledged_undone, counts, sentence_on_duplicates
 from labkit.tools.judge.observing.unfinished import DecidedError
@@ -101,6 +101,8 @@ def _measure(
             timing = measure_ack_timing(runner, on_time)
             timing = replace(timing, result=_with_output(timing.result, runner.last_output))
             return timing, counts(runner.log.tasks), runner.queue.is_only_one
+    except ForeignQueueError:
+        raise
     except IncompleteEvidenceError as error:  # no other trial can pass without this one
         return AckTiming(not_shown(error.what, error.do), decides_all=True), {}, False
     except LabError as error:  # of the broker: it says nothing of the program
@@ -135,6 +137,8 @@ def _run_trial(name: str, make_runner: MakeRunner) -> TrialRecord:
                     return _record(name, runner, decided.result)
                 except NothingTriedError as error:
                     record = _record(name, runner, not_shown(error.what, error.do))
+        except ForeignQueueError:
+            raise
         except LabError as error:  # of the broker or the tap: it says nothing of the program
             return TrialRecord(name, not_shown(error.what, error.do))
     return record

@@ -17,7 +17,7 @@ from support.waiting import until
 
 from labkit.base.log import ignoring
 from labkit.commands.cli import main
-from labkit.errors import UsageError
+from labkit.errors import ForeignQueueError, UsageError
 from labkit.judge import Verdict, judge
 from labkit.lab import virtual_host
 from labkit.tap.trial import TrialQueues
@@ -116,7 +116,7 @@ def test_real_tasks_in_a_shared_virtual_host_are_left_alone(command, options, fi
     with TrialQueues(broker.parameters("test")) as queues:
         queues.declare("outgoing", {})
         queues.publish("outgoing", [(b"a real task", pika.BasicProperties())])
-        with pytest.raises(UsageError, match="real (tasks|queues)"):
+        with pytest.raises((ForeignQueueError, UsageError), match="'outgoing'|real queues"):
             findings(command, "works", **options)
         method, _, body = queues.channel.basic_get("outgoing", auto_ack=True)
         assert (body, method.redelivered, method.message_count) == (b"a real task", False, 0)

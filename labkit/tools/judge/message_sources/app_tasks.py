@@ -15,6 +15,7 @@ from typing import Any
 
 from labkit.base.waiting import becomes_true
 from labkit.base.words import called, listed
+from labkit.brokers.ownership import Ownership
 from labkit.errors import UsageError
 from labkit.tap import amqp_events
 from labkit.tools.judge.judged_program.framework_command import with_plan
@@ -42,9 +43,10 @@ Report = dict[str, Any]
 class FirstRun:
     """A running worker whose hook reports to a file."""
 
-    def __init__(self, program: TappedProgram, report_file: Path) -> None:
+    def __init__(self, program: TappedProgram, report_file: Path, ownership: Ownership) -> None:
         self.program = program
         self._report_file = report_file
+        self._ownership = ownership
 
     def report(self, wanted: Callable[[Report], object], timeout: float) -> Report | None:
         """Wait for a report, and return it; None if there is none in time, or the worker has exited.
@@ -53,6 +55,7 @@ class FirstRun:
         """
 
         def matching() -> list[Report]:
+            self._ownership.raise_refusal()
             lines = self._report_file.read_text(encoding="utf-8").split("\n")[:-1]  # complete lines only
             reports = [json.loads(line) for line in lines]
             for report in reports:
@@ -82,19 +85,16 @@ class FirstRun:
 @contextlib.contextmanager
 def _first_run(command: WorkerCommand, queue: TrialQueue, **plan: object) -> Iterator[FirstRun]:
     with contextlib.ExitStack() as cleanup:
-        declared: set[str] = set()
-        cleanup.callback(queue.close, declared)
+        cleanup.callback(queue.close)
         report_file = Path(cleanup.enter_context(tempfile.TemporaryDirectory()), "report.jsonl")
         report_file.touch()
-        command = with_plan(
-            command, report=str(report_file), taken=queue.taken_names(), own=queue.name, **plan
+        command = with_plan(command, report=str(report_file), **plan)
+        cleanup.enter_context(queue.ownership.explaining_failures())
+        program = TappedProgram(
+            "Ada", command, parameters=queue.parameters, ownership=queue.ownership, log=TaskLog(queue.name)
         )
-        program = TappedProgram("Ada", command, parameters=queue.parameters, log=TaskLog(queue.name))
-        try:
-            yield FirstRun(program, report_file)
-        finally:
-            program.close()
-            declared |= program.shared_queues
+        cleanup.callback(program.close)
+        yield FirstRun(program, report_file, queue.ownership)
 
 
 def read_settings(command: WorkerCommand, queue: TrialQueue, task: str | None) -> WorkerCommand:

@@ -100,7 +100,11 @@ def _run(
     """
     words = [word.replace(NUMBER, values[NUMBER]).replace(SECONDS, values[SECONDS]) for word in sender.words]
     program = TappedProgram(
-        SENDER, replace(sender, words=words), parameters=queue.parameters, log=TaskLog(queue.name)
+        SENDER,
+        replace(sender, words=words),
+        parameters=queue.parameters,
+        ownership=queue.ownership,
+        log=TaskLog(queue.name),
     )
 
     def is_done() -> bool:

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 import pika
 
 from labkit.base.words import called, plain
+from labkit.brokers.ownership import Ownership
 from labkit.management.api_objects import Queue
 from labkit.programs import program_environment
 from labkit.programs.program import Program
@@ -41,7 +42,7 @@ class TappedProgram(Program):
     """The program that ``command`` starts, called ``name``; ``log`` records what it does with its tasks.
 
     ``heartbeat`` (seconds) is what RabbitMQ proposes to it; with ``heartbeat_in_url`` its address asks for that, too.
-    ``variables`` are added to its environment.
+    ``variables`` are added to its environment. The tap keeps it away from the queues that aren't in ``ownership``.
     """
 
     def __init__(
@@ -50,6 +51,7 @@ class TappedProgram(Program):
         command: WorkerCommand,
         *,
         parameters: pika.ConnectionParameters,
+        ownership: Ownership,
         log: TaskLog,
         heartbeat: int | None = None,
         heartbeat_in_url: bool = False,
@@ -59,7 +61,7 @@ class TappedProgram(Program):
         self._log = log
         self.wire = WireLog()  # what the program and RabbitMQ say to each other
         self.stopped_by_judge = False
-        self.tap = start_tap(parameters, log.listener(self.wire), heartbeat=heartbeat)
+        self.tap = start_tap(parameters, log.listener(self.wire), heartbeat=heartbeat, ownership=ownership)
         if heartbeat_in_url:
             self.tap.parameters.heartbeat = heartbeat
         try:
@@ -103,11 +105,6 @@ class TappedProgram(Program):
         """Return how it has declared the trial's queue; None if it has not."""
         declared = self.wire.all(amqp_events.QueueDeclared)
         return next((each.settings for each in reversed(declared) if each.queue == self._log.queue), None)
-
-    @property
-    def shared_queues(self) -> set[str]:
-        """Return the queues that it has declared, and that do not end with its connection."""
-        return {each.queue for each in self.wire.all(amqp_events.QueueDeclared) if not each.settings.private}
 
     @property
     def other_queue(self) -> str:

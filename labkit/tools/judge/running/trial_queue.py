@@ -7,8 +7,8 @@ queue with a hard-coded name must not exist yet, and its trials run one at a tim
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from pika.exceptions import AMQPError, ChannelClosedByBroker, UnroutableError
@@ -16,7 +16,8 @@ from pika.exceptions import AMQPError, ChannelClosedByBroker, UnroutableError
 from labkit import management
 from labkit.base.log import ignoring, logger
 from labkit.brokers import Broker
-from labkit.errors import LabError, ManagementError, UsageError
+from labkit.brokers.ownership import Ownership
+from labkit.errors import ManagementError, UsageError
 from labkit.lab import virtual_host
 from labkit.management.api_objects import Queue
 from labkit.tap.trial import TrialQueues
@@ -26,26 +27,22 @@ from labkit.tools.judge.messages.user_tasks import UserTask
 
 VHOST_TIMEOUT, VHOST_INTERVAL = 300.0, 0.5  # seconds until one must be free, and between two attempts
 VHOST_PREFIX = "judge-"
-USE_OWN_BROKER = "Use a broker on which the judge can create virtual hosts, such as the lab's own."
 
 
 @dataclass
 class KnownQueue:
     """What the first trial has found out of the program's queue: its ``name`` if that is fixed, and who declares it.
 
-    Where the judge may create no virtual hosts, ``others`` are the queues that were there before it (None if that is
-    not known), and ``created`` those that the program has added.
+    Where the judge may create no virtual hosts, all trials use the ``shared`` record of what they have created.
     """
 
     name: str = ""
     declared_by_program: bool = False
-    others: set[str] | None = None
-    created: set[str] = field(default_factory=set)
+    shared: Ownership | None = None
 
-    def delete_created(self, broker: Broker) -> None:
-        if self.created:
-            with ignoring(LabError), TrialQueues(broker.parameters("judge")) as queues:
-                queues.names += self.created
+    def delete_created(self) -> None:
+        if self.shared is not None:
+            self.shared.delete_created()
 
 
 class TrialQueue:
@@ -60,17 +57,14 @@ class TrialQueue:
     ) -> None:
         self.known, self._vhost = known, _open_vhost(broker, trial)
         self.broker, self.in_own_vhost = self._vhost.broker, self._vhost.is_own
-        if not self.in_own_vhost and known.others is None:
-            with ignoring(LabError), management.of(broker) as api:
-                known.others = {queue.name for queue in api.queues()}
-        if known.name and not self.is_free(known.name):
-            what = f"The queue {known.name!r} may already exist on this broker and contain real tasks."
-            raise UsageError(what, do=USE_OWN_BROKER, field="broker")
+        self.ownership = self._vhost.ownership
+        if not self.in_own_vhost:
+            self.ownership = known.shared = known.shared or self.ownership
         self.parameters = self.broker.parameters("judge")
         self._queues = TrialQueues(self.parameters)
         self._arguments, self.user_knows = {"x-queue-type": "classic", **(arguments or {})}, bool(arguments)
         self.name = known.name or f"{trial}-{fresh_id()}"
-        self._queues.names.append(self.name)
+        self._claim(self.name)
         if not known.declared_by_program:
             self.declare()
 
@@ -79,33 +73,29 @@ class TrialQueue:
         """True if all trials use this very queue, so that only one can run at a time."""
         return bool(self.known.name) and not self.in_own_vhost
 
-    def is_free(self, name: str) -> bool:
-        """Return True if no other program can have tasks in a queue of this name."""
-        return self.in_own_vhost or (self.known.others is not None and name not in self.known.others)
-
-    def taken_names(self) -> list[str] | None:
-        """Return the queues in which other programs can have tasks; None if that could be any queue."""
-        if self.in_own_vhost:
-            return []
-        return None if self.known.others is None else sorted(self.known.others)
-
     def expect(self, name: str) -> None:
         """Let further trials use this queue, which the program declares itself."""
         self.known.declared_by_program = True
         if name != self.name:  # otherwise the program takes the name from the judge
             self.known.name = name
 
-    def close(self, declared: Iterable[str]) -> None:
-        """Delete the queue, and the virtual host with all that the program has ``declared``."""
-        if not self.in_own_vhost:  # other trials may still use them
-            self.known.created.update(filter(self.is_free, declared))
+    def close(self) -> None:
+        """Delete the queue, and the trial's own virtual host with all that the program has declared."""
         self._queues.__exit__(None)
+        if self.in_own_vhost:  # otherwise other trials may still use what it has created
+            self.ownership.delete_created()
         with ignoring(ManagementError):
             self._vhost.close()
 
     def use(self, name: str) -> None:
         """Go on with another queue, which the program consumes from; further trials use it from the beginning."""
+        self._claim(name)
         self.name = self.known.name = name
+
+    def _claim(self, name: str) -> None:
+        """Make this queue the trial's, to be deleted with it. Raises ForeignQueueError if it's somebody else's."""
+        self.ownership.check_arguments(self.broker.vhost, self._arguments)
+        self.ownership.claim_queue(self.broker.vhost, name)
         self._queues.names.append(name)
 
     def settings(self, declared: Queue | None) -> Queue:

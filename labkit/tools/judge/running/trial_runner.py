@@ -34,9 +34,6 @@ CANCEL_DELAY = 0.5
 OTHER_QUEUE_DELAY = 1.5  # seconds in which a program with several consumers subscribes to all of its queues
 DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 NOT_FOUND = 404  # reply code for a queue that does not exist
-TAKE_THE_QUEUE = (
-    "Make the worker read the queue name from its arguments, or use a broker that doesn't have that queue."
-)
 USE_PLAIN_AMQP = (
     "Make sure that the worker connects with AMQP 0-9-1 and without TLS. If it already does, report this as a bug in"
     " the lab."
@@ -82,7 +79,6 @@ class TrialRunner:
         self.log = TaskLog(queue.name)
         self.programs: list[TappedProgram] = []
         self._settings: dict[str, Any] = {}  # with which the programs were started
-        self._declared: set[str] = set()  # queues, by programs that were removed
         self._problems: list[str] = []  # of the taps of programs that were removed
         self._earlier_declaration: Queue | None = None  # by a program that was removed
         self._next_filler = 0.0  # when the next one is due (perf_counter)
@@ -93,7 +89,9 @@ class TrialRunner:
     def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
         while self.programs:
             self.remove(self.programs[-1])
-        self.queue.close(self._declared)
+        self.queue.close()
+        if error_type is None or issubclass(error_type, Exception):
+            self.queue.ownership.raise_refusal()  # it's the reason for whatever else went wrong
         if error_type is None:
             self._raise_if_evidence_is_incomplete()
 
@@ -119,7 +117,12 @@ class TrialRunner:
 
     def _start(self, name: str) -> TappedProgram:
         program = TappedProgram(
-            name, self.command, parameters=self.queue.parameters, log=self.log, **self._settings
+            name,
+            self.command,
+            parameters=self.queue.parameters,
+            ownership=self.queue.ownership,
+            log=self.log,
+            **self._settings,
         )
         self.programs.append(program)
         return program
@@ -127,7 +130,6 @@ class TrialRunner:
     def remove(self, program: TappedProgram) -> None:
         program.close()
         self.programs.remove(program)
-        self._declared |= program.shared_queues
         if program.consumes:
             self._earlier_declaration = program.declaration
         self._problems += program.tap.problems
@@ -144,7 +146,7 @@ class TrialRunner:
             code, queue = program.refusal or (0, "")
             # A framework that declares its queues in several threads may find one missing for a moment.
             transient = is_helper_queue(queue) or self.queue.known.declared_by_program
-            missing = code == NOT_FOUND and self.queue.is_free(queue) and not transient
+            missing = code == NOT_FOUND and not transient
             curable = queue == self.log.queue or missing
             return (code, queue) if again and curable else None
 
@@ -174,13 +176,9 @@ class TrialRunner:
         return program
 
     def _use_other_queue(self, program: TappedProgram) -> bool:
-        """Publish to the queue from which the program consumes, if that is another, free one. Return True if it is."""
+        """Publish to the queue from which the program consumes, if that is another one. Return True if it is."""
         waited = time.perf_counter() - program.wire.last_subscription > OTHER_QUEUE_DELAY
         if waited and (queue := program.other_queue):
-            if not self.queue.is_free(queue):  # at once: it may be taking real tasks
-                raise NotConsumingError(
-                    f"The worker consumes from {queue}, which may contain real tasks", TAKE_THE_QUEUE
-                )
             self._use(queue)
         return program.consumes
 
@@ -259,12 +257,14 @@ class TrialRunner:
     ) -> bool:
         """Return True once the condition holds, False after ``timeout`` seconds.
 
-        Raises CancelledError if cancelled, and IncompleteEvidenceError if a tap could not record something.
+        Raises CancelledError if cancelled, IncompleteEvidenceError if a tap could not record something, and
+        ForeignQueueError if a program has tried to use somebody else's queue.
         """
 
         def holds() -> object:
             if self._cancelled.is_set():
                 raise CancelledError("The judge was interrupted.")
+            self.queue.ownership.raise_refusal()
             self._raise_if_evidence_is_incomplete()
             for program in self.programs if supervise and self.supervised else ():
                 if program.ended and time.perf_counter() - program.wire.ended > RESTART_DELAY:

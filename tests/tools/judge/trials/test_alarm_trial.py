@@ -86,7 +86,7 @@ def test_a_broker_with_another_judges_trial_gets_no_alarm(own_broker, no_alarm):
     try:
         finding = finding_of(ONLY_CONSUMES, own_broker)
     finally:
-        other.close([])
+        other.close()
     assert finding.verdict is Verdict.LEFT_OUT and "Another judge" in finding.what, finding
 
 

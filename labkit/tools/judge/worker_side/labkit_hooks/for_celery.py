@@ -41,7 +41,6 @@ def _prepare(sender: Any, **_: object) -> None:
         names = _own_tasks(app)
         name = judge_link.chosen_task(names)
         queues = list(app.amqp.queues.consume_from)
-        judge_link.check_queues(queues)
         tasks = [app.tasks[task_name] for task_name in ([name] if name else names)]
         judge_link.report(
             tasks={task_name: judge_link.parameters_of(app.tasks[task_name].run) for task_name in names},

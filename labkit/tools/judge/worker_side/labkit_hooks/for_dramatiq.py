@@ -30,7 +30,6 @@ def _start(worker: Any) -> None:
     names = {name: _function_name(actor) for name, actor in broker.actors.items()}
     name = judge_link.chosen_task(names)
     queues = sorted(broker.get_declared_queues() & set(worker.consumer_whitelist or broker.queues))
-    judge_link.check_queues(queues)
     actors = [broker.actors[actor_name] for actor_name in ([name] if name else names)]
     judge_link.report(
         tasks={actor_name: judge_link.parameters_of(actor.fn) for actor_name, actor in broker.actors.items()},

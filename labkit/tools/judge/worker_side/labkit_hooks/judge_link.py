@@ -7,7 +7,6 @@ The plan is JSON in an environment variable. Its keys are all optional:
 ``json``    true if the judge's messages are JSON, whatever the app's own format is
 ``report``  a file to append reports to, one JSON object per line
 ``calls``   calls of the task to publish once the worker is ready
-``taken``   queues that belong to somebody else; null if that could be any queue except the judge's ``own``
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ import inspect
 import json
 import os
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NoReturn
 from urllib.parse import urlsplit
@@ -63,17 +62,6 @@ def check_addresses(addresses: Iterable[tuple[str, int]], do: str) -> None:
                 f"The app is configured for the broker at {host}:{port}, not for the judge's broker."
                 " The worker was stopped before it connected, and no task was published.",
                 do,
-            )
-
-
-def check_queues(queues: Collection[str]) -> None:
-    """Stop the worker if it could take somebody else's tasks."""
-    taken = plan.get("taken", ())
-    for queue in queues:
-        if queue != plan.get("own") and (taken is None or queue in taken):
-            refuse(
-                f"The queue {queue!r} may already exist on this broker and contain real tasks.",
-                "Use a broker on which the judge can create virtual hosts, such as the lab's own.",
             )
 
 
