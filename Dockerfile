@@ -19,7 +19,7 @@ WORKDIR /home/$NB_USER/lab
 # A new volume takes this folder's owner. Without the folder, the volume would belong to root.
 RUN mkdir mine
 # This must match the hub's version. docs/teaching/classroom.md pins a Helm chart that runs this one.
-ARG JUPYTERHUB_VERSION=5.5.0
+ARG JUPYTERHUB_VERSION=5.5.5
 # Starting the broker once downloads the packages and RabbitMQ. A hub runs the jupyterhub package's program instead of CMD.
 # pip needs the full path, because the shell remembers the python3 that it found before .venv existed.
 RUN python3 -m labkit broker start \

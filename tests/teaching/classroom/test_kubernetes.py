@@ -15,7 +15,7 @@ from labkit.brokers.remote_broker import RemoteBroker
 from labkit.teaching.classroom.own_brokers import lessons_with_own_broker
 
 # The appVersion in jupyterhub/Chart.yaml, at each tag of https://github.com/jupyterhub/zero-to-jupyterhub-k8s
-JUPYTERHUB_OF_CHART = {"4.4.0": "5.5.0"}
+JUPYTERHUB_OF_CHART = {"4.5.0": "5.5.5"}
 
 
 def read(path):
