@@ -27,7 +27,7 @@ from labkit.errors import (
 )
 from labkit.ledger import Kind, Ledger
 from labkit.tasks import Task
-from labkit.tasks.task import MAX_PRIORITY, checked_group, checked_priority
+from labkit.tasks.task import APP_ID, MAX_PRIORITY, checked_group, checked_priority
 
 PUBLISHED, CONFIRMED = int(Kind.PUBLISHED), int(Kind.CONFIRMED)  # an Enum's attributes are slow
 MAX_UNCONFIRMED = 65_535  # messages that may wait for their confirms
@@ -347,6 +347,7 @@ class Producer(threading.Thread):
             content_type=task.content_type,
             delivery_mode=2 if self.persistent else 1,
             priority=priority,
+            app_id=APP_ID,
         )
         self.ledger.record(PUBLISHED, task.id)  # first: a worker may get it before basic_publish returns
         if self.confirms:

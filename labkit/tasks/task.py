@@ -16,6 +16,8 @@ from labkit.errors import UsageError
 TEXT = "text/plain"
 #: The content type of a JSON task.
 JSON = "application/json"
+#: The ``app_id`` property of the messages that the lab publishes.
+APP_ID = "labkit"
 #: The cost of a job whose message doesn't specify one, in dots.
 JOB_COST = 1.0
 #: The highest cost of a task, in dots. That is a day's work at one second per dot.

@@ -1,4 +1,8 @@
-"""Publish each MESSAGE to a queue. Every dot in a message stands for one second of work for `labkit worker`."""
+"""Publish each MESSAGE to a queue. Every dot in a message stands for one second of work for `labkit worker`.
+
+On a broker by URL, the default queue is used only if it's missing, or if `send` or `worker` created it. To publish to
+any other queue, name it with --queue.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +25,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help='text or JSON; use quotes if it contains spaces, as in "two words.."',
     )
     arguments.add_queue(parser)
+    parser.set_defaults(queue=None)
     arguments.add_option(parser, "--count N", "publish each message N times", arguments.positive, 1)
 
 
@@ -33,15 +38,14 @@ def run(args: argparse.Namespace) -> int:
     from labkit.brokers import connect
     from labkit.brokers.connection import explain
     from labkit.commands.send_and_worker import queue_declaration
+    from labkit.tasks.task import APP_ID
 
     broker = arguments.running_broker(args.url)
     parameters = broker.parameters("labkit send")
     total, sent = args.count * len(args.message), 0
     try:
         connection = connect(parameters)
-        declared = queue_declaration.declare_if_missing(connection, args.queue, args.queue_type)
-        if args.queue_type and not declared:
-            queue_declaration.warn_about_type(broker, args.queue, args.queue_type)
+        args.queue = queue_declaration.open_queue(connection, broker, args)
         channel = connection.channel()
         channel.confirm_delivery()
         for _ in range(args.count):
@@ -50,6 +54,7 @@ def run(args: argparse.Namespace) -> int:
                     delivery_mode=pika.DeliveryMode.Persistent,
                     message_id=uuid4().hex,
                     content_type=content_type(text),
+                    app_id=APP_ID,
                 )
                 body = text.encode("utf-8", "surrogateescape")  # exactly the bytes of the command line
                 channel.basic_publish("", args.queue, body, properties, mandatory=True)

@@ -2,8 +2,13 @@
 
 Press Ctrl-C once to finish the tasks in progress and exit, or twice to requeue them and exit immediately.
 
-By default, a message that fails or can't be parsed is rejected: it goes to the queue's dead-letter exchange, or is
-discarded if the queue doesn't have one. With --on-error, 'requeue' puts it back and 'acknowledge' discards it.
+If the worker can't read a message, it leaves the message in the queue and exits with status 1, whatever its options.
+So that it can check first, `--auto-ack` acknowledges each task on arrival instead of letting RabbitMQ do that. On a
+broker by URL, the default queue is used only if it's missing, or if `send` or `worker` created it. For the messages
+that count as tasks, see docs/reference/settings.md.
+
+By default, a task that fails is rejected: it goes to the queue's dead-letter exchange, or is discarded if the queue
+doesn't have one. With --on-error, 'requeue' puts it back and 'acknowledge' discards it.
 """
 
 from __future__ import annotations
@@ -14,21 +19,28 @@ import time
 from dataclasses import Field
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.location import SERVES
 from labkit.base.progress import say
 from labkit.clients.worker_settings import option_name, options
 from labkit.commands.shared import arguments
-from labkit.errors import UsageError
+from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
 
 if TYPE_CHECKING:
-    from labkit.clients.worker import Worker
+    from pika.connection import Parameters
 
+    from labkit.brokers import Broker
+    from labkit.clients.worker import Worker
+    from labkit.clients.worker_listener import Listener
+
+DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 POLL_INTERVAL = 0.05  # seconds between two checks that the worker still runs
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit worker``."""
     arguments.add_queue(parser)
+    parser.set_defaults(queue=None)
     parser.add_argument(
         "--name",
         type=arguments.name,
@@ -75,14 +87,14 @@ def add_setting(parser: argparse.ArgumentParser, setting: Field[Any]) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Consume until Ctrl-C; unfinished messages stay in the queue."""
+    """Consume until Ctrl-C or a message that isn't a task; unfinished messages stay in the queue."""
     bootstrap.ensure_environment(args.argv)
     from pika.exceptions import AMQPError
 
     from labkit.base import checks
     from labkit.brokers import connect
     from labkit.brokers.connection import explain
-    from labkit.clients.worker import Worker
+    from labkit.clients.cautious_worker import CautiousWorker
     from labkit.clients.worker_metrics import WorkerMetrics
     from labkit.commands.send_and_worker import queue_declaration
     from labkit.commands.send_and_worker.worker_lines import PrintedLines
@@ -95,14 +107,12 @@ def run(args: argparse.Namespace) -> int:
     try:
         # A broker that is down is an error now; later the worker waits for it.
         with connect(parameters) as connection:
-            declared = queue_declaration.declare_if_missing(connection, args.queue, args.queue_type)
-            if args.queue_type and not declared:
-                queue_declaration.warn_about_type(broker, args.queue, args.queue_type)
+            args.queue = queue_declaration.open_queue(connection, broker, args)
             if args.on_error == "dead-letter":
                 dead_letter_queue = checks.text(
                     "The name of the dead-letter queue", f"{args.queue}.dead-letters"
                 )
-                existing = None if declared else queue_declaration.look_up(broker, args.queue)
+                existing = queue_declaration.look_up(broker, args.queue)
                 queue_type = existing[0].type if existing else args.queue_type
                 queue_declaration.declare_if_missing(connection, dead_letter_queue, queue_type)
     except AMQPError as error:
@@ -111,13 +121,8 @@ def run(args: argparse.Namespace) -> int:
         broker, args.queue, auto_ack=args.ack == "automatic", dead_letter_queue=dead_letter_queue
     )
     metrics = WorkerMetrics(args.name, args.queue, lines, lambda: worker.unacknowledged, args.concurrency)
-    worker = Worker(
-        parameters,
-        args.queue,
-        name=args.name,
-        **{one.name: getattr(args, one.name) for one in options()},
-        dead_letter_queue=dead_letter_queue,
-        listener=metrics if args.metrics_port else lines,
+    worker = _make_worker(
+        broker, parameters, args, dead_letter_queue, metrics if args.metrics_port else lines
     )
     try:
         if args.metrics_port:
@@ -126,11 +131,55 @@ def run(args: argparse.Namespace) -> int:
         say(f" [*] {args.name} is waiting for messages on {args.queue}. To exit, press Ctrl-C")
         worker.start()
         _wait(worker)
+        if isinstance(worker, CautiousWorker) and worker.unreadable:
+            raise LabError(
+                f"{args.name} can't read a message in the queue {args.queue!r}, because {worker.unreadable}."
+                " The message is still in the queue.",
+                do="If it's another system's, choose another queue with --queue. If it's yours, remove it in the"
+                " management UI, and publish tasks with `labkit send`.",
+            )
         if worker.error:
             raise worker.error
         return 0
     except KeyboardInterrupt:
         return _leave(worker)
+
+
+def _make_worker(
+    broker: Broker,
+    parameters: Parameters,
+    args: argparse.Namespace,
+    dead_letter_queue: str | None,
+    listener: Listener,
+) -> Worker:
+    """Return the command's worker. Raises UsageError if RabbitMQ would delete the queue when that worker exits."""
+    from labkit.clients.cautious_worker import CautiousWorker
+    from labkit.clients.worker import Worker
+    from labkit.commands.send_and_worker.queue_declaration import look_up
+
+    settings = {setting.name: getattr(args, setting.name) for setting in options()}
+    settings |= {"name": args.name, "dead_letter_queue": dead_letter_queue, "listener": listener}
+    # Only Lab.processes sets this variable. Its queue is an experiment's, where a process has to act like a thread.
+    if SERVES in os.environ:
+        return Worker(parameters, args.queue, **settings)
+    limit = DEFAULT_DELIVERY_LIMIT
+    if found := look_up(broker, args.queue):
+        queue = found[0]
+        if queue.auto_delete:
+            raise UsageError(
+                f"{args.queue!r} is an auto-delete queue, so RabbitMQ could delete it, with its messages, when this"
+                " worker exits.",
+                do="Choose another queue with --queue.",
+            )
+        if isinstance(own_limit := queue.setting("delivery-limit"), int):
+            limit = own_limit
+    return CautiousWorker(
+        parameters,
+        args.queue,
+        sentences=broker.kind != "remote",
+        delivery_limit=limit if limit >= 0 else None,
+        **settings,
+    )
 
 
 def _wait(worker: Worker) -> None:

@@ -19,6 +19,7 @@ from support.waiting import until
 
 from labkit import management
 from labkit.commands.send_and_worker import queue_declaration, worker_lines
+from labkit.tasks.task import APP_ID
 
 
 @pytest.fixture
@@ -116,10 +117,10 @@ def test_a_worker_waits_only_once_for_a_management_api_that_is_unreachable(monke
     assert len(asked) == questions
 
 
-NOT_A_TASK = json.dumps({"order": 42, "customer": "Zoë"})
+FAILING = json.dumps({"task": "sum", "start": "one", "end": 2})
 
 
-class TestAMessageThatIsNoTask:
+class TestATaskThatFails:
     """The worker prints what happened to the message; ``--on-error`` chooses it."""
 
     @pytest.fixture
@@ -127,9 +128,7 @@ class TestAMessageThatIsNoTask:
         def declare(**arguments):
             settings = {f"x-{name.replace('_', '-')}": value for name, value in arguments.items()}
             channel.queue_declare(queue, durable=True, arguments={"x-queue-type": "classic"} | settings)
-            channel.basic_publish(
-                "", queue, NOT_A_TASK, pika.BasicProperties(message_id="of-another-program")
-            )
+            channel.basic_publish("", queue, FAILING, pika.BasicProperties(message_id="seven", app_id=APP_ID))
 
         return declare
 
@@ -141,7 +140,7 @@ class TestAMessageThatIsNoTask:
         declare(dead_letter_exchange=f"{dead}-exchange")
         with worker() as program:
             program.wait_for(f"was rejected and sent to the dead-letter exchange {dead}-exchange")
-        until(lambda: channel.basic_get(dead, auto_ack=True)[2] == NOT_A_TASK.encode(), "the dead letter")
+        until(lambda: channel.basic_get(dead, auto_ack=True)[2] == FAILING.encode(), "the dead letter")
 
     def test_a_policy_names_the_exchange_as_well(self, broker, channel, queue, declare, worker):
         policy = {
@@ -156,7 +155,7 @@ class TestAMessageThatIsNoTask:
             declare()
             with worker() as program:  # the management API shows the queue's policy some seconds later
                 program.wait_for("and dead-lettered|sent to the dead-letter exchange")
-            channel.basic_publish("", queue, NOT_A_TASK)
+            channel.basic_publish("", queue, FAILING, pika.BasicProperties(app_id=APP_ID))
             until(lambda: "policy" in requests.get(queue_url, auth=user, timeout=10).json(), "the policy")
             with worker() as program:
                 program.wait_for("sent to the dead-letter exchange amq.fanout")
@@ -203,8 +202,8 @@ class TestAMessageThatIsNoTask:
                 f"{queue}.dead-letters", durable=True, arguments={"x-queue-type": "classic"}
             )
             method, properties, body = channel.basic_get(f"{queue}.dead-letters", auto_ack=True)
-            assert method and body.decode() == NOT_A_TASK
-            assert properties.delivery_mode == 2 and properties.message_id == "of-another-program"
+            assert method and body.decode() == FAILING
+            assert properties.delivery_mode == 2 and properties.message_id == "seven"
             until(lambda: depth() == 0, "an empty queue")
         finally:
             channel.queue_delete(f"{queue}.dead-letters")
@@ -342,7 +341,7 @@ def test_a_worker_serves_metrics_for_prometheus(queue, send, worker):
         return next(float(line.split()[-1]) for line in text.splitlines() if line.startswith(name))
 
     with worker("--seconds-per-dot", "0.1", "--metrics-port", port) as program:
-        send("one.", "two.", '{"task": "unknown"}', f"endless{1000 * '.'}", "next")
+        send("one.", "two.", '{"task": "sum"}', f"endless{1000 * '.'}", "next")
         until(lambda: metric("worker_tasks_failed_total") == 1, "the one that fails")
         assert metric("worker_tasks_done_total") == metric('worker_tasks_done_total{queue="') == 2
         assert 0.15 < metric("worker_busy_seconds_total") < 30

@@ -150,8 +150,8 @@ def test_url_selects_any_broker(broker, channel, queue, monkeypatch):
     command = [sys.executable, "-m", "labkit", "worker", "--queue", queue, "--url", broker.amqp_url]
     with Program(*command) as program:
         program.wait_for("is waiting for messages")
-        channel.basic_publish("", queue, b"again", pika.BasicProperties(content_type="text/plain"))
-        program.wait_for("Done 'again'")
+        channel.basic_publish("", queue, b"again..", pika.BasicProperties(content_type="text/plain"))
+        program.wait_for(r"Done 'again\.\.'")
 
 
 def test_an_invalid_url_is_refused_without_repeating_its_password():
