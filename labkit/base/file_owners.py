@@ -21,6 +21,7 @@ from labkit.errors import SetupError
 RECORDS = "saved-files"  # the folder in the state folder
 BLOCK_SIZE = 1 << 20  # bytes; a signature must be within the first block
 SAVING_TIME = 60.0  # seconds between the first and the last file of one save, at most
+NO_SIGNATURE = rb"(?!)"  # never matches
 PICTURE_SIGNATURES = {".png": rb"\A\x89PNG", ".svg": rb"Matplotlib v"}
 
 # The digests that each file may have, by its name. While a file is being replaced, it has two.
@@ -42,7 +43,7 @@ class FileKind:
     """
 
     noun: str
-    signature: bytes
+    signature: bytes = NO_SIGNATURE
     companions: Callable[[Path, Collection[str]], Iterable[str]] | None = None
     has_folder: bool = False
     snapshot: str = ""

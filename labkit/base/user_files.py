@@ -10,11 +10,13 @@ import contextlib
 import errno
 import hashlib
 import os
+import re
 import shutil
 import sys
 import uuid
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import BinaryIO
 
 import psutil
 
@@ -25,8 +27,9 @@ from labkit.base.words import some
 from labkit.errors import SavedRunError, SetupError, UsageError
 
 DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
-# These lead to whatever the shell has opened, which can be a regular file.
-OPEN_STREAMS = ("/dev/stdout", "/dev/stderr", "/dev/fd/", "/proc/self/fd/")
+# These names lead to whatever the shell has opened, which can be a regular file.
+STANDARD_STREAMS = {"/dev/stdout": 1, "/dev/stderr": 2}
+DESCRIPTOR_PATH = re.compile(r"/(?:dev|proc/self)/fd/(\d+)")
 
 # Bytes, text (whole or in pieces, written as UTF-8 with its own line endings), or a file to copy.
 Content = bytes | str | Iterable[str] | Path
@@ -65,10 +68,9 @@ def save_files(
         SaveError: Another file is in the way, or the files can't be written. The old files are then left as they were.
     """
     path = Path(path)
-    with _explaining(path, kind):
+    with explaining_failure(path, kind):
         if not kind.has_folder and is_stream(path):
-            sys.stdout.flush()
-            _write(path, content, mode="ab")
+            _write_stream(path, content)
             return path
         main = _main_file(path, kind)
         if kind.has_folder:
@@ -86,51 +88,57 @@ def save_files(
 
 def check_destination(path: Path, kind: FileKind, beside: Iterable[str] = ()) -> None:
     """Create the folder for ``path``, and raise the SaveError that saving these files would raise right now."""
-    with _explaining(path, kind):
+    with explaining_failure(path, kind):
         if not kind.has_folder and is_stream(path):
             return
         main = _main_file(path, kind)
         main.parent.mkdir(parents=True, exist_ok=True)
-        names = [main.name, *beside]
+        names = list(dict.fromkeys([main.name, *beside]))
         ownership = Ownership(main, kind)
         _refuse_others(main.parent, kind, names, ownership, ownership.unchanged_files(names))
         ownership.forget_missing_files()
+        for name in names:
+            _require_writable(main.parent / name)
         with _draft_folder(main) as draft:
             _write(draft / "trial", b"\n")
 
 
+def folder_to_read(folder: Path, snapshot: str) -> Path:
+    """Return the folder that has the whole result: its hidden ``snapshot`` if a save was killed halfway."""
+    return folder / snapshot if (folder / snapshot).is_dir() else folder
+
+
 def is_stream(path: Path) -> bool:
     """Return True for a terminal, a pipe or the like, where there is nothing to replace."""
-    return path.absolute().as_posix().startswith(OPEN_STREAMS) or path.is_char_device() or path.is_fifo()
-
-
-def save_error(path: Path, kind: FileKind, cause: OSError) -> SaveError:
-    """Return the error that explains why the result whose main file is ``path`` can't be written."""
-    place = f"in {path.parent}" if kind.has_folder else f"to {path}"
-    reason = cause.strerror or str(cause)
-    do = "Choose an existing folder that you have permission to write to."
-    if cause.errno in DISK_FULL:
-        reason = "the disk is full"
-        do = "Free up some space, or save it on another disk."
-    elif isinstance(cause, PermissionError) and sys.platform == "win32":
-        do = "Close its files in other programs, or choose another folder."
-    elif not isinstance(cause, PermissionError | FileNotFoundError):
-        do = "Fix that problem, or save it somewhere else."
-    error = SaveError(f"Can't save the {kind.noun} {place}: {reason}.", do=do)
-    error.errno = cause.errno
-    return error
+    return _descriptor(path) is not None or path.is_char_device() or path.is_fifo()
 
 
 @contextlib.contextmanager
-def _explaining(path: Path, kind: FileKind) -> Iterator[None]:
+def explaining_failure(path: Path, kind: FileKind) -> Iterator[None]:
+    """Turn an OSError into a SaveError that says why the result whose main file is ``path`` can't be written."""
     try:
         if "\0" in str(path):
             raise OSError(errno.EINVAL, "the name contains a null character")
         yield
     except SaveError:
         raise
-    except OSError as error:
-        raise save_error(path, kind, error) from error
+    except OSError as cause:
+        place = f"in {path.parent}" if kind.has_folder else f"to {path}"
+        reason, do = _reason_and_advice(cause)
+        error = SaveError(f"Can't save the {kind.noun} {place}: {reason}.", do=do)
+        error.errno = cause.errno
+        raise error from cause
+
+
+def _reason_and_advice(cause: OSError) -> tuple[str, str]:
+    reason = cause.strerror or str(cause)
+    if cause.errno in DISK_FULL:
+        return "the disk is full", "Free up some space, or save it on another disk."
+    if isinstance(cause, PermissionError) and sys.platform == "win32":
+        return reason, "Close its files in other programs, or choose another folder."
+    if isinstance(cause, PermissionError | FileNotFoundError):
+        return reason, "Choose an existing folder that you have permission to write to."
+    return reason, "Fix that problem, or save it somewhere else."
 
 
 def _main_file(path: Path, kind: FileKind) -> Path:
@@ -160,28 +168,48 @@ def _draft_folder(main: Path) -> Iterator[Path]:
 def _write_draft(draft: Path, content: Content, target: Path, *, private: bool) -> None:
     draft.parent.mkdir(parents=True, exist_ok=True)
     draft.touch(0o600 if private else 0o666)
+    _require_writable(target)
     if target.is_file():
-        if not os.access(target, os.W_OK):
-            raise PermissionError(errno.EACCES, f"{target.name} is read-only")
         with ignoring(OSError):  # not every file system has permissions
             shutil.copymode(target, draft)
     _write(draft, content)
 
 
-def _write(path: Path, content: Content, mode: str = "wb") -> None:
-    with path.open(mode) as file:
-        if isinstance(content, Path):
-            with content.open("rb") as source:
-                shutil.copyfileobj(source, file)
-        elif isinstance(content, bytes):
-            file.write(content)
-        else:
-            pieces = [content] if isinstance(content, str) else content
-            file.writelines(piece.encode("utf-8", "replace") for piece in pieces)
-        if mode == "wb":
-            # A network drive may not report a full disk any earlier.
-            file.flush()
-            os.fsync(file.fileno())
+def _require_writable(path: Path) -> None:
+    if path.is_file() and not os.access(path, os.W_OK):
+        raise PermissionError(errno.EACCES, f"{path.name} is read-only")
+
+
+def _write(path: Path, content: Content) -> None:
+    with path.open("wb") as file:
+        _copy(content, file)
+        # A network drive may not report a full disk any earlier.
+        file.flush()
+        os.fsync(file.fileno())
+
+
+def _descriptor(path: Path) -> int | None:
+    match = DESCRIPTOR_PATH.fullmatch(str(path))
+    return int(match[1]) if match else STANDARD_STREAMS.get(str(path))
+
+
+def _write_stream(path: Path, content: Content) -> None:
+    descriptor = _descriptor(path)
+    print(end="", flush=True)  # whatever has been printed comes first
+    # Opening a redirected stream again would empty its file.
+    with path.open("wb") if descriptor is None else os.fdopen(os.dup(descriptor), "wb") as stream:
+        _copy(content, stream)
+
+
+def _copy(content: Content, file: BinaryIO) -> None:
+    if isinstance(content, Path):
+        with content.open("rb") as source:
+            shutil.copyfileobj(source, file)
+    elif isinstance(content, bytes):
+        file.write(content)
+    else:
+        pieces = [content] if isinstance(content, str) else content
+        file.writelines(piece.encode("utf-8", "replace") for piece in pieces)
 
 
 def _replace_own_files(draft: Path, main: Path, kind: FileKind, names: Collection[str]) -> None:

@@ -16,7 +16,9 @@ import psutil
 from tabulate import tabulate
 
 from labkit import __version__
+from labkit.base.file_owners import FileKind
 from labkit.base.paths import INSTALLED
+from labkit.base.user_files import check_destination, save_files
 from labkit.bench import (
     clients,
     cluster,
@@ -69,6 +71,7 @@ LABELS = {
     "a later one": "later start",
     "while RabbitMQ runs": "with RabbitMQ already running",
 }
+SAVED_BENCHMARK = FileKind("benchmark", rb'\A\{\s*"about": \{[^}]*"labkit": ')
 
 
 def run(
@@ -91,6 +94,8 @@ def run(
             f"Unknown benchmark section: {', '.join(sorted(unknown))}.",
             do=f"Choose from {', '.join(SECTIONS)}.",
         )
+    if save is not None:
+        check_destination(save, SAVED_BENCHMARK)
     names = list(only or TABLES)
     if not only and (quick or INSTALLED):
         # It downloads all packages again, and it needs a clone.
@@ -160,10 +165,7 @@ def _save(
         for name, result in results.items()
     }
     sections = list(by_name.values()) if as_list else by_name
-    try:
-        path.write_text(json.dumps({"about": about, "sections": sections}, indent=1) + "\n", encoding="utf-8")
-    except OSError as error:
-        raise UsageError(f"{path} can't be written: {error.strerror}.", do="Choose another file.") from error
+    save_files(path, SAVED_BENCHMARK, json.dumps({"about": about, "sections": sections}, indent=1) + "\n")
 
 
 def _text(table: Table) -> str:

@@ -145,7 +145,7 @@ SUBFOLDERS = {
         "about_values conditions cost facts fault_records notes overhead pace run_history scaling slot_use"
         " task_measures team worker_activity worker_windows"
     ),
-    "labkit.results.saved_files": "saved_folder saved_table",
+    "labkit.results.saved_files": "saved_table",
     "labkit.results.verdict_causes": (
         "cause failure_causes failure_findings routing_causes scaling_causes scaling_findings"
         " scaling_shortage timing_causes timing_findings"

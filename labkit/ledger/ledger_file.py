@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import math
-import os
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 from itertools import islice
@@ -13,7 +12,6 @@ from pathlib import Path
 from typing import Any, Literal, TextIO, TypeVar, get_args, get_origin, get_type_hints
 
 from labkit.base import checks
-from labkit.base.shared_files import replace_file
 from labkit.errors import SavedRunError
 from labkit.ledger.events import Kind
 from labkit.ledger.evidence import MOST_PARALLEL
@@ -394,26 +392,3 @@ def open_file(path: str | Path) -> TextIO:
 def read_lines(file: TextIO) -> Iterator[str]:
     """Yield the lines of a file; one that is too long for a saved run is cut."""
     return iter(lambda: file.readline(LONGEST_LINE + 1), "")
-
-
-def write(path: str | Path, *parts: Iterable[str]) -> Path:
-    """Write lines to a file and return its path; an older file is replaced only by a complete new one.
-
-    SavedRunError if it cannot be written.
-    """
-    try:
-        path = Path(path)
-        draft = path.with_name(f"{path.name}.{os.getpid()}.part")
-        try:
-            with draft.open("w", encoding="utf-8") as file:
-                for part in parts:
-                    file.writelines(f"{line}\n" for line in part)
-            replace_file(draft, path)
-        finally:
-            draft.unlink(missing_ok=True)
-    except (OSError, TypeError, ValueError) as error:
-        raise SavedRunError(
-            f"{path} cannot be written: {error}.",
-            do="Choose an existing folder that you have permission to write to.",
-        ) from error
-    return path

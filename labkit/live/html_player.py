@@ -11,7 +11,8 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from labkit.base import checks
-from labkit.errors import SetupError
+from labkit.base.file_owners import FileKind
+from labkit.base.user_files import save_files
 from labkit.live import front_end
 from labkit.live.races.race_film import Runs, as_runs, lane_film, recorded_race
 from labkit.live.scenes.film import Film, SceneStore, ticks
@@ -28,6 +29,7 @@ PAGE = """<!DOCTYPE html>
 <style>body {{ margin: 1em auto; padding: 0 8px; max-width: 1180px; font-family: system-ui, sans-serif }}</style>
 </head><body class="lk-large">{player}</body></html>
 """
+SAVED_REPLAY = FileKind("replay", rb'(?s)\A<!DOCTYPE html>.{0,2000}</head><body class="lk-large">')
 
 
 def _pack(text: str) -> str:
@@ -120,19 +122,11 @@ def export(run: Run | str | Path | Runs, path: str | Path) -> Path:
     Raises:
         SavedRunError: If a file isn't a saved run.
         UsageError: If a run has no events.
-        SetupError: If the file can't be written.
+        SetupError: If the file can't be written, or would replace anything but an earlier replay.
     """
     if isinstance(run, Iterable) and not isinstance(run, str | bytes):
         page = PAGE.format(title="A comparison of dispatch strategies", player=race_html(run))
     else:
         run = run if isinstance(run, Run) else Run.load(run)
         page = PAGE.format(title=html.escape(run.name or "A run"), player=player_html(scenes_of(run)))
-    path = Path(path)
-    try:
-        path.write_text(page, encoding="utf-8")
-    except OSError as error:
-        raise SetupError(
-            f"{path} cannot be written: {error}.",
-            do="Choose an existing folder that you have permission to write to.",
-        ) from error
-    return path
+    return save_files(path, SAVED_REPLAY, page)

@@ -9,17 +9,16 @@ from typing import NamedTuple
 
 from labkit.base import paths
 from labkit.base.log import ignoring
+from labkit.base.user_files import folder_to_read
 from labkit.base.words import without_logins
-from labkit.compare import Comparison, Result, Strategy, measure, save
+from labkit.compare import Comparison, Result, Strategy, measure
+from labkit.compare.saving import save_with
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
 from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.settings import Settings
-from labkit.results.comparisons.comparison_folder import KIND, listed_runs
+from labkit.results.comparisons.comparison_folder import PROGRAM_FILE, SETTINGS_FILE, SNAPSHOT, listed_runs
 from labkit.results.one_run.run import Run
-from labkit.results.saved_files import saved_folder
-
-SETTINGS_FILE = "settings.json"
 
 
 class SavedComparison(NamedTuple):
@@ -32,14 +31,12 @@ class SavedComparison(NamedTuple):
     def write(self, directory: str | Path | None) -> Path:
         """Write everything to the directory (default: a new one, named after the time), and return its path."""
         folder = Path(directory or run_folders()[0] / time.strftime("%Y-%m-%d %H.%M.%S"))
-        earlier_runs = [path.name for path in listed_runs(folder)]
-        with saved_folder.replacing(folder, KIND, outdated=[*earlier_runs, SETTINGS_FILE]) as draft:
-            save(self.results, draft)
-            if self.settings is not None:
-                data = self.settings.to_dict() | {"happened": [vars(fault) for fault in self.happened]}
-                (draft / SETTINGS_FILE).write_text(json.dumps(data, indent=1), encoding="utf-8")
-                program = without_logins(self.settings.code(self.happened))
-                (draft / "program.py").write_text(program, encoding="utf-8")
+        extras = {}
+        if self.settings is not None:
+            data = self.settings.to_dict() | {"happened": [vars(fault) for fault in self.happened]}
+            extras[SETTINGS_FILE] = json.dumps(data, indent=1)
+            extras[PROGRAM_FILE] = without_logins(self.settings.code(self.happened))
+        save_with(self.results, folder, extras)
         return folder
 
 
@@ -47,7 +44,7 @@ def read(path: Path) -> SavedComparison:
     """Load a saved folder, or a single saved run. Raises SavedRunError for anything else."""
     files = [path]
     if path.is_dir():
-        path = saved_folder.current(path, KIND)
+        path = folder_to_read(path, SNAPSHOT)
         files = listed_runs(path) or sorted(path.glob("*.jsonl"))
     if not files:
         raise SavedRunError(

@@ -182,9 +182,10 @@ def _refuse_unused_options(args: argparse.Namespace) -> None:
 
 def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     """Check, describe and run the race, unless it is so long that the user would rather simulate it."""
-    from labkit.compare import ComparisonPlan, file_names
+    from labkit.compare import ComparisonPlan
     from labkit.compare.preparation.planning import ANNOUNCED_FROM
     from labkit.compare.racing.worker_pool import ONLY_THREADS_RACE
+    from labkit.compare.saving import check_folder
 
     with blaming_arguments():
         has_command = any(compare_own_worker.commands_of(args, settings))
@@ -192,7 +193,7 @@ def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> 
         sample = plan if isinstance(plan, ComparisonPlan) else plan.sample
         warnings = compare_own_worker.warnings(args, sample)
         if args.save is not None:  # before a long run, not after it
-            arguments.create_folder(args.save, file_names(strategy.label for strategy in plan.strategies))
+            check_folder(args.save, [strategy.label for strategy in plan.strategies])
     if isinstance(plan, ComparisonPlan):
         print_plan(plan, details=args.details)
     if plan.shortage:
@@ -251,7 +252,8 @@ def _race(args: argparse.Namespace, settings: Mapping[str, Any], printed_warning
 
 
 def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
-    from labkit.compare import file_names, plan_comparison
+    from labkit.compare import plan_comparison
+    from labkit.compare.saving import check_folder
     from labkit.compare.simulation import predicted
 
     # These can only be left over from a race that the user has decided against.
@@ -265,10 +267,9 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
                 f"The model can't simulate faults, such as {plan.faults[0].what!r}.",
                 do="Use --fault none, or leave out --simulate to race on the broker.",
             )
-        comparison = predicted(plan)
         if args.save is not None:
-            labels = [strategy.label for strategy in plan.strategies]
-            arguments.create_folder(args.save, file_names(labels, simulated=True))
+            check_folder(args.save, [strategy.label for strategy in plan.strategies], simulated=True)
+        comparison = predicted(plan)
     if args.simulate:
         say_wrapped(f"{plan.title}: {plan.description}")
     print_results(comparison, details=args.details)
@@ -291,5 +292,4 @@ def _save(comparison: Comparison, folder: Path | None, details: bool) -> None:
         return
     with waiting("Saving"):
         paths = save(comparison, folder)
-    arguments.remember_files(paths)
     print_saved(paths, details=details)

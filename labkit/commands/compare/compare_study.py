@@ -26,14 +26,16 @@ RACE_OPTIONS = ("in_turn", "speed_up")
 
 def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     """Run the study, print its result, and save it if ``--save`` is given."""
-    from labkit.compare.studies.study import FILES, run_with_progress
+    from labkit.base.user_files import check_destination
+    from labkit.compare.studies import files
+    from labkit.compare.studies.study import run_with_progress
     from labkit.lab import Lab
 
     options = {name: settings[name] for name in RACE_OPTIONS if name in settings}
     with blaming_arguments():
         design = _design(args, settings)
         if args.save is not None:
-            arguments.create_folder(args.save, FILES)
+            check_destination(args.save / files.TABLE_FILE, files.SAVED_STUDY, files.OTHER_FILES)
         say_wrapped(design.description)
         _confirm_racing(args, design, options)
     with contextlib.ExitStack() as cleanup:
@@ -51,8 +53,7 @@ def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
         return
     with waiting("Saving"):
         study.save(args.save)
-    paths = [args.save / name for name in FILES]
-    arguments.remember_files(paths)
+    paths = [args.save / name for name in (files.TABLE_FILE, *files.OTHER_FILES)]
     print_saved(paths, details=args.details)
 
 

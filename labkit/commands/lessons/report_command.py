@@ -12,11 +12,13 @@ import contextlib
 import getpass
 import os
 import sys
+import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
 from labkit.base import run_command
+from labkit.base.file_owners import FileKind, has_signature
 from labkit.base.paths import hub_user
 from labkit.base.progress import say
 from labkit.base.words import plural
@@ -34,6 +36,14 @@ if TYPE_CHECKING:
 SECONDS_EACH = 45  # that a lesson takes on two cores
 PRINT_IT_YOURSELF = (
     "The HTML pages have been saved, so you can open them in any browser and print them to PDF."
+)
+REPORT_INDEX = FileKind("report", rb"<h1>The work-queue lab</h1><ul><li><a href=", has_folder=True)
+# Each page is a result of its own, so that a report of one lesson leaves the pages of the others alone.
+REPORT_PAGE = FileKind(
+    "report",
+    rb"\.lk-said \{ font: ",
+    companions=lambda page, _: _earlier_pdf(page),
+    has_folder=True,
 )
 
 
@@ -63,12 +73,17 @@ def run(args: argparse.Namespace) -> int:
     """Write the pages. Return 0 if every lesson ran to its end without a failure, else 1."""
     paths = [path for lesson in args.lessons or ["all"] for path in _files(lesson)]
     arguments.ensure_environment(args)
+    from labkit.base.user_files import check_destination, save_files
     from labkit.lesson import handout
     from labkit.lesson.handout.saved_work import saved_work
 
     start_command.inspect_course()
     args.to = args.to or copies_folder() / "report"
-    arguments.create_folder(args.to)
+    index = args.to / "index.html"
+    check_destination(index, REPORT_INDEX)
+    for path in paths:
+        pdfs = [f"{path.stem}.pdf"] if args.pdf else []
+        check_destination(args.to / f"{path.stem}.html", REPORT_PAGE, pdfs)
     saved, notebooks = {path: _saved(path) for path in paths}, []
     # A notebook can be saved again while another one runs.
     saved_at = {path: path.stat().st_mtime for path in paths}
@@ -85,15 +100,23 @@ def run(args: argparse.Namespace) -> int:
             names = {other.stem for other in (*paths, *args.to.glob("*.html"))}
             work = None if path.parent == lesson_folder() else saved_work(notebook, saved_at[path])
             markup = handout.page(notebook, names, _author(args.name, path), work=work)
-            page.write_text(markup, encoding="utf-8")
+            save_files(page, REPORT_PAGE, markup)
             _say_summary(notebook, work)
-    (args.to / "index.html").write_text(handout.index(notebooks), encoding="utf-8")
-    say(f"\n{args.to / 'index.html'}")
+    save_files(index, REPORT_INDEX, handout.index(notebooks))
+    say(f"\n{index}")
     if args.pdf:
         browser = _browser(yes=args.yes)
         for notebook in notebooks:
-            _print(args.to / f"{notebook.name}.html", browser)
+            page = args.to / f"{notebook.name}.html"
+            save_files(page, REPORT_PAGE, page, {f"{notebook.name}.pdf": _print(page, browser)})
     return 0 if all(one.good for one in notebooks) else 1
+
+
+def _earlier_pdf(page: Path) -> list[str]:
+    """Return the name of the PDF that a browser has printed from this page, if there is one."""
+    pdf = page.with_suffix(".pdf")
+    is_printed = has_signature(pdf, rb"/Creator \([^\n]*HeadlessChrome")
+    return [pdf.name] if is_printed else []
 
 
 def _say_summary(notebook: ExecutedNotebook, work: SavedWork | None) -> None:
@@ -151,15 +174,20 @@ def _browser(*, yes: bool) -> str:
     raise SetupError("PDFs need Chrome, Chromium or Edge, and none of them was found.", do=PRINT_IT_YOURSELF)
 
 
-def _print(page: Path, browser: str) -> None:
-    """Print the page to a PDF file beside it."""
-    target = page.resolve().with_suffix(".pdf")
-    options = ["--headless", "--no-pdf-header-footer", f"--print-to-pdf={target}"]
-    if sys.platform != "win32" and os.geteuid() == 0:
-        options.append("--no-sandbox")  # Chromium refuses to run as root otherwise; the page is our own
-    code, output = run_command.run([browser, *options, page.resolve().as_uri()], f"Printing {target.name}")
-    if code or not target.exists():
-        raise SetupError(
-            f"The browser couldn't create {target.name}: {output.strip()[-200:]}",
-            do=PRINT_IT_YOURSELF,
+def _print(page: Path, browser: str) -> bytes:
+    """Return the page as a PDF."""
+    # A browser that is installed as a snap has a /tmp of its own, and can't write to hidden folders in the home folder.
+    with tempfile.TemporaryDirectory(prefix="printing-", dir=page.parent) as folder:
+        target = Path(folder).resolve() / f"{page.stem}.pdf"
+        options = ["--headless", "--no-pdf-header-footer", f"--print-to-pdf={target}"]
+        if sys.platform != "win32" and os.geteuid() == 0:
+            options.append("--no-sandbox")  # Chromium refuses to run as root otherwise; the page is our own
+        code, output = run_command.run(
+            [browser, *options, page.resolve().as_uri()], f"Printing {target.name}"
         )
+        if code or not target.exists():
+            raise SetupError(
+                f"The browser couldn't create {target.name}: {output.strip()[-200:]}",
+                do=PRINT_IT_YOURSELF,
+            )
+        return target.read_bytes()

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import hashlib
 import os
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from labkit.base.log import ignoring
-from labkit.base.paths import state_directory, state_path
+from labkit.base.paths import state_path
 from labkit.base.progress import say, say_if_possible, waiting
-from labkit.base.words import listed
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, BrokerTooOldError, SetupError, UsageError
 from labkit.setup import bootstrap, conda_forge, consent, provide_rabbitmq
 from labkit.setup.docker_cli import engine_answers, has_image
@@ -24,7 +22,6 @@ if TYPE_CHECKING:
 
 
 N = TypeVar("N", int, float)
-WRITTEN_FILES = "saved-files.txt"  # a line with the hash of each
 QUEUE = "task_queue"  # as in RabbitMQ's tutorial two
 QUEUE_TYPES = ("classic", "quorum")
 
@@ -190,36 +187,6 @@ def install_rabbitmq(yes: bool = False, *, for_new_nodes: bool = False) -> None:
 def node_directory() -> Path:
     """Return the directory of the private node, or of the private cluster if ``LABKIT_NODES`` asks for one."""
     return state_path() / ("cluster" if os.environ.get("LABKIT_NODES", "").strip() == "3" else "node")
-
-
-def create_folder(folder: Path, names: Iterable[str] = ()) -> None:
-    """Create the folder for the results, if it is missing. Raises UsageError if no file can be written there.
-
-    Also if it has one of these files already, unless the lab wrote that one and nobody has changed it since.
-    """
-    try:
-        folder.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        raise UsageError(
-            f"The folder {folder} can't be created: {error.strerror}.", do="Choose another folder."
-        ) from error
-    if not os.access(folder, os.W_OK):
-        raise UsageError(f"You don't have permission to write to {folder}.", do="Choose another folder.")
-    record = state_path() / WRITTEN_FILES
-    known = record.read_text(encoding="ascii", errors="replace").split() if record.exists() else []
-    if changed := [name for name in names if (folder / name).exists() and _hash(folder / name) not in known]:
-        what = f"{folder} already contains {listed(changed)}, which would be overwritten."
-        raise UsageError(what, do="Choose another folder.")
-
-
-def remember_files(paths: Iterable[Path]) -> None:
-    """Note the files that were written, so that the next run may replace them."""
-    with (state_directory() / WRITTEN_FILES).open("a", encoding="ascii") as record:
-        record.writelines(f"{_hash(path)}\n" for path in paths)
-
-
-def _hash(path: Path) -> str:
-    return hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else "a folder"
 
 
 def name(text: str) -> str:

@@ -35,7 +35,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labkit.base.log import ignoring, logger
-from labkit.base.paths import state_directory
+from labkit.base.paths import state_directory, state_path
 from labkit.base.progress import say, say_if_possible
 from labkit.base.streams import input_lines
 from labkit.commands.shared import arguments
@@ -81,13 +81,15 @@ def run(args: argparse.Namespace) -> int:
     """Watch until Ctrl-C, and save the run."""
     bootstrap.ensure_environment(args.argv)
     from labkit.brokers import connect
+    from labkit.commands.tap.tap_files import check_path
     from labkit.commands.tap.tap_table import TapTable
     from labkit.lab.open_taps import port_taken
     from labkit.ledger import Ledger
     from labkit.management.topology import Topology
     from labkit.tap import Tap
 
-    path = _checked_path(args.save)  # an error is better before a long run than after it
+    path = args.save or state_directory() / RUNS / f"tap-{datetime.now():%Y-%m-%d-%H%M%S}.jsonl"
+    check_path(path)  # an error is better before a long run than after it
     broker = arguments.running_broker(args.url)
     parameters = broker.parameters("labkit tap")
     connect(parameters).close()  # raises if the broker is down
@@ -203,25 +205,10 @@ def _fault_value(fault: str, word: str) -> float | None:
         ) from error
 
 
-def _checked_path(save: Path | None) -> Path:
-    """Return the file for the run; UsageError if it cannot be written."""
-    path = save or state_directory() / RUNS / f"tap-{datetime.now():%Y-%m-%d-%H%M%S}.jsonl"
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        if path.suffix.lower() == ".png":
-            raise FileExistsError(0, "that file name is reserved for the chart")
-        if path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK):
-            raise PermissionError(0, "it isn't a writable file")
-    except OSError as error:
-        raise UsageError(
-            f"Can't save the run to {path}: {error.strerror}.", do="Choose a different file."
-        ) from error
-    return path
-
-
 def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str]) -> int:
-    """Save the run, then draw its chart; return the exit status, which is 1 if the record is incomplete."""
+    """Save the run, then draw its chart; return the exit status, which is 1 if anything is missing."""
     from labkit.base.words import some
+    from labkit.commands.tap.tap_files import save_recording, save_timeline
     from labkit.results.one_run.run import Run, warning
 
     if ledger.gaps and not len(ledger):
@@ -234,12 +221,10 @@ def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str
     done = Run(
         "tap", ledger, about={"broker": broker.address(), "date": datetime.now().isoformat(" ", "seconds")}
     )
-    done.save(path)
     say_if_possible(f" [*] {done!r}")
-    say_if_possible(f"     Saved the run to {path}")
-    from labkit import charts  # after the run is saved: drawing takes a while, and may be interrupted
-
-    picture = path.with_suffix(".png")
-    picture.write_bytes(charts.timeline(done).png())
-    say_if_possible(f"     Saved the timeline to {picture}")
-    return 1 if ledger.gaps else 0
+    saved = save_recording(done, path, state_path() / RUNS)
+    say_if_possible(f"     Saved the run to {saved}")
+    # After the run is saved, because drawing takes a while and may be interrupted.
+    if picture := save_timeline(done, saved):
+        say_if_possible(f"     Saved the timeline to {picture}")
+    return 1 if ledger.gaps or saved != path else 0

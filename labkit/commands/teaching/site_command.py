@@ -100,9 +100,10 @@ def run(args: argparse.Namespace) -> int:
 
     from labkit.teaching import site
     from labkit.teaching.site.playground import site_scenarios
+    from labkit.teaching.site.site_files import check_folder
 
     scenarios = site_scenarios()
-    arguments.create_folder(target)
+    check_folder(target)
     executed = _cache()
     executed.mkdir(parents=True, exist_ok=True)
     lessons = [name for name in chosen if Path(name).stem != site.PLAYGROUND]

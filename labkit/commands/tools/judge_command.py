@@ -15,9 +15,10 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.file_owners import FileKind
 from labkit.base.progress import say
 from labkit.commands.shared import arguments
-from labkit.errors import LabError
+from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
 
 if TYPE_CHECKING:
@@ -29,6 +30,10 @@ TRIALS = (
     " restart, alarm"
 )
 PASSED, LOSES_TASKS, COULD_NOT_RUN, NOT_SHOWN = 0, 1, 2, 4  # 3 is a broker that is down
+JUNIT_REPORT = FileKind("JUnit report", rb'\A<\?xml[^>]*>\s*<testsuite name="labkit judge ')
+JSON_REPORT = FileKind(
+    "JSON report", rb'\A\{\s*"program": .*,\s*"passed": \w+,\s*"summary": .*,\s*"trials": '
+)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -131,26 +136,33 @@ def run(args: argparse.Namespace) -> int:
     bootstrap.ensure_environment(args.argv)
     try:
         found = _judge(args)
+        try:
+            _save_reports(found, args)
+        finally:
+            say(f"\n{found!r}")  # even if a report can't be saved
     except LabError as error:
         print(f"labkit: {error.what}", *([f"  → {error.do}"] if error.do else []), sep="\n", file=sys.stderr)
         return COULD_NOT_RUN
-    say(f"\n{found!r}")
     if os.environ.get("GITHUB_ACTIONS"):
         say("\n".join(found.as_annotations()))
     return status(found)
 
 
 def _judge(args: argparse.Namespace) -> Judgement:
+    from labkit.base.user_files import check_destination, is_stream
     from labkit.tools.judge.judge import checked_command, judge
 
     # A misspelled program is refused before RabbitMQ is downloaded and started.
     checked_command(args.program, args.arguments, dict(args.env))
-    for path in filter(None, (args.junit, args.json)):
-        arguments.create_folder(path.parent)
+    if args.junit and args.junit == args.json and not is_stream(args.json):
+        raise UsageError(f"--junit and --json both name {args.json}.", do="Give each report its own file.")
+    for path, kind in ((args.junit, JUNIT_REPORT), (args.json, JSON_REPORT)):
+        if path:
+            check_destination(path, kind)
     if args.url:
         arguments.find_broker(install=False, url=args.url)
     with arguments.broker_meanwhile(yes=bool(os.environ.get("CI"))) as broker:
-        found = judge(
+        return judge(
             args.program,
             args.trials,
             arguments=args.arguments,
@@ -172,11 +184,15 @@ def _judge(args: argparse.Namespace) -> Judgement:
             broker=broker,
             on_progress=say,
         )
+
+
+def _save_reports(judgement: Judgement, args: argparse.Namespace) -> None:
+    from labkit.base.user_files import save_files
+
     if args.junit:
-        args.junit.write_text(found.as_junit(), encoding="utf-8")
+        save_files(args.junit, JUNIT_REPORT, judgement.as_junit())
     if args.json:
-        args.json.write_text(json.dumps(found.as_json(), indent=1, ensure_ascii=False), encoding="utf-8")
-    return found
+        save_files(args.json, JSON_REPORT, json.dumps(judgement.as_json(), indent=1, ensure_ascii=False))
 
 
 def status(found: Judgement) -> int:

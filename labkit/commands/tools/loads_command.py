@@ -18,6 +18,7 @@ from labkit.errors import ManagementError
 from labkit.setup import bootstrap
 
 if TYPE_CHECKING:
+    from labkit.tools.diagnosis.output.watch_folder import WatchFolder
     from labkit.tools.diagnosis.sampler import QueueSampler
 
 
@@ -52,22 +53,19 @@ def run(args: argparse.Namespace) -> int:
     from labkit.tools.diagnosis.api_readers.address import management_api
     from labkit.tools.diagnosis.output import report_files
     from labkit.tools.diagnosis.output.screen import LoadsScreen
-    from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
+    from labkit.tools.diagnosis.output.watch_folder import WatchFolder
     from labkit.tools.diagnosis.sampler import QueueSampler
 
     with blaming_arguments():
         api = management_api(args.url, args.vhost)
-        if args.save:
-            arguments.create_folder(
-                args.save, [SAMPLE_FILE, report_files.REPORT_FILE, *report_files.CHART_FILES]
-            )
+        folder = WatchFolder(args.save) if args.save else None
     with api:
         sampler = QueueSampler(
             api,
             args.queue or (),
             all_vhosts=not args.queue and args.vhost is None,
             longest_task=args.longest_task,
-            csv_path=args.save / SAMPLE_FILE if args.save else None,
+            csv_path=folder.growing_file if folder else None,
         )
         screen = None if args.json else LoadsScreen(sampler)
         try:
@@ -89,8 +87,8 @@ def run(args: argparse.Namespace) -> int:
                     screen.end()
                 elif sampler.samples:
                     say_if_possible(report_files.as_json(sampler))
-                if args.save:
-                    _save(sampler, args.save, is_quiet=args.json)
+                if folder:
+                    _save(sampler, folder, is_quiet=args.json)
     sampler.require_a_sample()
     if args.strict and sampler.failure:
         what = f"The broker couldn't be checked at the end of the watch. {sampler.failure.what}"
@@ -99,13 +97,11 @@ def run(args: argparse.Namespace) -> int:
     return 1 if args.strict and has_warning else 0
 
 
-def _save(sampler: QueueSampler, folder: Path, *, is_quiet: bool) -> None:
+def _save(sampler: QueueSampler, folder: WatchFolder, *, is_quiet: bool) -> None:
     from labkit.base.words import listed
     from labkit.tools.diagnosis.output import report_files
-    from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
 
-    paths = [*(report_files.save(sampler, folder) if sampler.samples else ()), folder / SAMPLE_FILE]
-    arguments.remember_files(paths)
-    if not is_quiet:
+    paths = folder.save(sampler)
+    if paths and not is_quiet:
         remark = "" if report_files.can_draw() else f" {report_files.NO_CHARTS}"
-        say_if_possible(f"\nSaved {listed([path.name for path in paths])} in {folder}.{remark}")
+        say_if_possible(f"\nSaved {listed([path.name for path in paths])} in {paths[0].parent}.{remark}")

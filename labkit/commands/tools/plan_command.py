@@ -26,7 +26,6 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labkit.base.words import listed
 from labkit.commands.compare.compare_output import print_saved, say_wrapped, wrapped
 from labkit.commands.compare.reading_options import (
     add_reading,
@@ -44,8 +43,6 @@ if TYPE_CHECKING:
     from labkit.plan import Plan, StrategyPlan
     from labkit.tasks.reading.recorded import RecordedWorkload
 
-SAVED_FILES = ("plan.csv", "plan.png", "plan.ipynb")  # that --save writes
-GROUPS_FILE = "waits.csv"  # which it also writes with --strategy
 SCREEN_LINES = 40  # that the output takes without --details, unless there are many warnings
 CHECK_LINES = 11  # for the check on the broker, including the broker's start and stop
 OWN_TARGET = 'Set your own target with --wait "95% < 30s", or worker counts with --workers.'
@@ -93,7 +90,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--save",
         type=Path,
         metavar="DIR",
-        help=f"write {listed(SAVED_FILES)} to this folder, and {GROUPS_FILE} with --strategy",
+        help="write plan.csv, plan.png and plan.ipynb to this folder, and waits.csv with --strategy",
     )
     parser.add_argument("--details", action="store_true", help="print every result, not just a summary")
     parser.add_argument("--json", action="store_true", help="print only the rows of plan.csv, as JSON")
@@ -104,13 +101,15 @@ def run(args: argparse.Namespace) -> int:
     """Read the file, print the plan, and check it on the broker."""
     with contextlib.redirect_stdout(sys.stderr if args.json else sys.stdout):  # it says what it installs
         bootstrap.ensure_environment(args.argv)
+    from labkit.commands.tools.plan_files import check_folder, save_plan
+    from labkit.commands.tools.plan_notebook import notebook_text
     from labkit.plan import Plan
     from labkit.tools.plan.summary import summary
 
     say = (lambda text: print(text, file=sys.stderr)) if args.json else bootstrap.say
     strategies = _strategies(args.strategy or ())
     if args.save:
-        arguments.create_folder(args.save, (*SAVED_FILES, GROUPS_FILE) if strategies else SAVED_FILES)
+        check_folder(args.save, has_strategies=bool(strategies))
     workload = read_workload(args.file, args)
     introduction = wrapped(f"{workload.understood}.")
     say(introduction)
@@ -128,8 +127,8 @@ def run(args: argparse.Namespace) -> int:
         text = summary(result, shutil.get_terminal_size().columns, SCREEN_LINES - taken - 2)  # 2 blank lines
         say("\n".join(["", text, "", *tips]))
     if args.save:
-        paths = save(result, args)
-        arguments.remember_files(paths)
+        notebook = notebook_text(result, args.file, parse_reading(args), _notebook_settings(result, args))
+        paths = save_plan(result, notebook, args.save)
         print_saved(paths, details=args.details, say=say)
     if is_checked:
         _check_on_broker(result, details=args.details)
@@ -199,26 +198,6 @@ def _check_on_broker(result: Plan | StrategyPlan, *, details: bool) -> None:
                 say_wrapped(check(result, lab).summary)
     except LabError as error:
         say_wrapped(f"Couldn't check the result on a broker. {error.what}")
-
-
-def save(result: Plan | StrategyPlan, args: argparse.Namespace) -> list[Path]:
-    """Write the tables, the chart and a notebook that reproduces them; return the files' paths."""
-    from labkit import charts
-    from labkit.commands.tools.plan_notebook import notebook_text
-    from labkit.plan import StrategyPlan
-
-    table, picture, notebook = paths = [args.save / name for name in SAVED_FILES]
-    try:
-        result.to_csv(table)
-        charts.plan(result).savefig(picture)
-        text = notebook_text(result, args.file, parse_reading(args), _notebook_settings(result, args))
-        notebook.write_text(text, encoding="utf-8")
-        if isinstance(result, StrategyPlan):
-            paths.append(result.groups_to_csv(args.save / GROUPS_FILE))
-    except OSError as error:
-        what = f"Can't write to {args.save}: {error.strerror}."
-        raise UsageError(what, do="Choose another folder.") from error
-    return paths
 
 
 def _notebook_settings(result: Plan | StrategyPlan, args: argparse.Namespace) -> dict[str, Any]:

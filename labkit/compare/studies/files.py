@@ -11,6 +11,8 @@ from typing import Any
 
 import numpy as np
 
+from labkit.base.file_owners import FileKind, saved_with
+from labkit.base.user_files import Content, folder_to_read, save_files
 from labkit.compare.studies.varied import IN_SECONDS
 from labkit.errors import SavedRunError
 from labkit.results.curves import text
@@ -27,12 +29,21 @@ from labkit.results.curves.curves import (
     Summary,
 )
 from labkit.results.curves.tables import SUFFIXES, as_csv
-from labkit.results.saved_files import saved_folder, saved_table
+from labkit.results.saved_files import saved_table
 
 TABLE_FILE = "curves.csv"
 SAMPLE_FILE = "study.json"
 FORMAT = 1
 KIND = "study"
+CHART_FILES = ("curves.png", "curves.svg")
+OTHER_FILES = (*CHART_FILES, SAMPLE_FILE)
+SAVED_STUDY = FileKind(
+    KIND,
+    rb"\A(\w+,)?strategy,done,done_low,done_high,",
+    companions=lambda table, _: saved_with(table, OTHER_FILES),
+    has_folder=True,
+    snapshot=".labkit-study",
+)
 ONLY_AVERAGES = (
     f"This study comes from {TABLE_FILE} alone, which doesn't record the workload, the individual seeds, or which"
     " measure decided the winners."
@@ -40,22 +51,22 @@ ONLY_AVERAGES = (
 DAMAGE = (OSError, ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError)
 
 
-def write(curves: Curves, folder: Path) -> None:
-    """Write the table and, if the study has them, the samples to an empty folder."""
-    (folder / TABLE_FILE).write_bytes(as_csv(curves).encode())
-    if curves.summary:
-        return
-    saved = {"study": FORMAT, **asdict(curves)}
-    for column, samples in curves.samples.items():
-        cells = samples.astype(object)
-        cells[np.isnan(samples)] = None  # JSON has no NaN
-        saved["samples"][column] = cells.tolist()
-    (folder / SAMPLE_FILE).write_text(json.dumps(saved), encoding="utf-8")
+def write(curves: Curves, folder: Path, pictures: Mapping[str, bytes]) -> None:
+    """Save the table, the pictures and, if the study has them, the samples."""
+    contents: dict[str, Content] = dict(pictures)
+    if not curves.summary:
+        saved = {"study": FORMAT, **asdict(curves)}
+        for column, samples in curves.samples.items():
+            cells = samples.astype(object)
+            cells[np.isnan(samples)] = None  # JSON has no NaN
+            saved["samples"][column] = cells.tolist()
+        contents[SAMPLE_FILE] = json.dumps(saved)
+    save_files(folder / TABLE_FILE, SAVED_STUDY, as_csv(curves), contents)
 
 
 def read(folder: Path) -> Curves:
     """Return the saved study. Raise SavedRunError, which names the file, if anything is missing or damaged."""
-    folder = saved_folder.current(folder, KIND)
+    folder = folder_to_read(folder, SAVED_STUDY.snapshot)
     rows = saved_table.read_rows(folder / TABLE_FILE, KIND)
     has_samples = (folder / SAMPLE_FILE).exists()
     path = folder / (SAMPLE_FILE if has_samples else TABLE_FILE)

@@ -23,7 +23,6 @@ from labkit.lab.fault_schedule import Fault
 from labkit.results.comparisons.comparison import WIDTH
 from labkit.results.curves import tables, text
 from labkit.results.curves.curves import Curves
-from labkit.results.saved_files import saved_folder
 from labkit.tasks import Task
 
 if TYPE_CHECKING:
@@ -31,8 +30,6 @@ if TYPE_CHECKING:
 
     from labkit.charts import Chart
 
-CHART_FILES = ("curves.png", "curves.svg")
-FILES = (files.TABLE_FILE, *CHART_FILES, files.SAMPLE_FILE)
 Reporter = Callable[
     [str, int, int], object
 ]  # is told what is being done, and how many of how many steps are over
@@ -115,13 +112,10 @@ class Study(Curves):
         from labkit import charts
 
         folder = Path(directory)
-        with saved_folder.replacing(folder, files.KIND, outdated=[files.SAMPLE_FILE]) as draft:
-            files.write(self, draft)
-            chart = self.chart()
-            for name in CHART_FILES:
-                path = draft / name
-                path.write_bytes(charts.to_bytes(chart, path.suffix[1:]))
-        return [folder / name for name in (files.TABLE_FILE, *CHART_FILES)]
+        chart = self.chart()
+        pictures = {name: charts.to_bytes(chart, name.rpartition(".")[2]) for name in files.CHART_FILES}
+        files.write(self, folder, pictures)
+        return [folder / name for name in (files.TABLE_FILE, *files.CHART_FILES)]
 
     def __str__(self) -> str:
         return self.table()

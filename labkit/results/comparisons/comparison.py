@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import io
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from labkit.base import checks
 from labkit.base.frames import TEXT, data_frame, stacked
+from labkit.base.user_files import save_files
 from labkit.base.words import called, csv_text, numbered_twins, plural, some
 from labkit.results.comparisons import (
     comparison_folder,
@@ -18,6 +20,7 @@ from labkit.results.comparisons import (
     comparison_records,
     comparison_table,
 )
+from labkit.results.comparisons.comparison_folder import SAVED_TABLE
 from labkit.results.comparisons.comparison_layout import WIDTH as WIDTH
 from labkit.results.one_run import task_frames
 from labkit.results.one_run.run import Run
@@ -220,16 +223,20 @@ class Comparison:
             The path of the file.
 
         Raises:
-            OSError: If the file can't be written.
+            OSError: If the file can't be written, or would replace anything but an earlier table that is unchanged.
         """
-        path = Path(path)
-        columns = comparison_records.columns_of(self.verdict, self.title)
-        with path.open("w", encoding="utf-8", newline="") as file:
-            writer = csv.writer(file)
-            writer.writerow(columns)
-            for result in self.results:
-                writer.writerow(_csv_cell(column(result)) for column in columns.values())
-        return path
+        return save_files(path, SAVED_TABLE, table_text(self))
+
+
+def table_text(comparison: Comparison) -> str:
+    """Return the text of a comparison's CSV file."""
+    columns = comparison_records.columns_of(comparison.verdict, comparison.title)
+    text = io.StringIO()
+    writer = csv.writer(text)
+    writer.writerow(columns)
+    for result in comparison.results:
+        writer.writerow(_csv_cell(column(result)) for column in columns.values())
+    return text.getvalue()
 
 
 def _csv_cell(value: float | str | None) -> float | str:

@@ -7,15 +7,22 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from labkit.base.file_owners import FileKind
 from labkit.base.log import ignoring
+from labkit.base.user_files import folder_to_read
 from labkit.errors import SavedRunError
 from labkit.results.one_run.run import Run
 from labkit.results.ranking.strategy_result import Result
-from labkit.results.saved_files import saved_folder, saved_table
+from labkit.results.saved_files import saved_table
 
 TABLE_FILE = "comparison.csv"
 MAX_NAME_LENGTH = 80  # characters of a strategy's name in a file name
 KIND = "comparison"
+SNAPSHOT = ".labkit-comparison"
+SAVED_TABLE = FileKind("table", rb"\Astrategy,done,published,workers,makespan_seconds,ratio_to_greedy,")
+# The playground adds these files.
+SETTINGS_FILE = "settings.json"
+PROGRAM_FILE = "program.py"
 
 
 def run_file(position: int, label: str) -> str:
@@ -26,7 +33,7 @@ def run_file(position: int, label: str) -> str:
 
 def load_results(folder: Path) -> tuple[Result, ...]:
     """Return the results that the table lists. The folder may also hold runs from an earlier comparison."""
-    folder = saved_folder.current(folder, KIND)
+    folder = folder_to_read(folder, SNAPSHOT)
     rows = saved_table.read_rows(folder / TABLE_FILE, KIND)
     paths = [_run_path(folder, position, row["strategy"]) for position, row in enumerate(rows, 1)]
     return tuple(_result(path, row) for path, row in zip(paths, rows, strict=True))

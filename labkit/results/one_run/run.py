@@ -5,10 +5,13 @@ from __future__ import annotations
 import copy
 import html
 import json
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
+from labkit.base.file_owners import FileKind, has_signature, saved_with
+from labkit.base.user_files import save_files
 from labkit.base.words import plain, plural
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger, WorkerSetup, ledger_file
@@ -24,6 +27,14 @@ if TYPE_CHECKING:
     from pandas import DataFrame
 
 MAX_PROBLEMS_SHOWN = 3
+
+
+def _earlier_timeline(file: Path, names: Collection[str]) -> list[str]:
+    """Return the name of the picture that ``labkit tap`` has saved beside this run, if it's to be drawn again."""
+    return saved_with(file, names) if has_signature(file, rb'\A\{"run": "tap", ') else []
+
+
+SAVED_RUN = FileKind("run", rb'\A\{"run": .*"about": ', _earlier_timeline)
 
 
 @dataclass
@@ -125,22 +136,16 @@ class Run:
         """Save the run as a JSON Lines file. Message bodies are not saved.
 
         Args:
-            path: The file to write. An existing file is replaced only after the new one is complete.
+            path: The file to write. It can replace a saved run, but no other kind of file.
 
         Returns:
             The path of the file.
 
         Raises:
-            SavedRunError: If the file can't be written, or if ``about`` holds a value that JSON doesn't support.
+            SavedRunError: If another file is in the way, if the file can't be written, or if ``about`` holds a value
+                that JSON doesn't support.
         """
-        try:
-            about = json.dumps({"run": self.name, "about": self.about, "loads": self.loads.to_dict()})
-        except (TypeError, ValueError) as error:
-            why = f"This run cannot be saved: {error}."
-            raise SavedRunError(
-                why, do="Store only values that JSON supports in run.about, such as strings and numbers."
-            ) from error
-        return ledger_file.write(path, [about], ledger_file.to_lines(self.ledger))
+        return save_files(path, SAVED_RUN, file_lines(self))
 
     @classmethod
     def load(cls, path: str | Path) -> Run:
@@ -215,3 +220,16 @@ def warning(counts: Counts) -> str:
     if hidden := len(counts.problems) - len(shown):
         shown.append(f"and {plural(hidden, 'more problem')}")
     return f"Warning: {plain('; '.join(shown))}."
+
+
+def file_lines(run: Run) -> Iterator[str]:
+    """Yield the lines of a run's file. Raises SavedRunError if the run holds a value that JSON doesn't support."""
+    try:
+        yield json.dumps({"run": run.name, "about": run.about, "loads": run.loads.to_dict()}) + "\n"
+        for line in ledger_file.to_lines(run.ledger):
+            yield f"{line}\n"
+    except (TypeError, ValueError) as error:
+        raise SavedRunError(
+            f"This run cannot be saved: {error}.",
+            do="Store only values that JSON supports in run.about, such as strings and numbers.",
+        ) from error

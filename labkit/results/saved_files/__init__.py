@@ -1,1 +1,1 @@
-"""Write and read the files of saved comparisons and studies, without ever leaving half a result."""
+"""Read the tables of saved comparisons and studies."""

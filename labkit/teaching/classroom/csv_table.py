@@ -5,16 +5,16 @@ from __future__ import annotations
 import codecs
 import csv
 import io
-import shutil
-import tempfile
 from pathlib import Path
 
-from labkit.base.shared_files import replace_file
+from labkit.base.file_owners import FileKind
+from labkit.base.user_files import save_files
 from labkit.errors import UsageError
 
 DELIMITERS = ",;\t"  # Excel uses a semicolon in countries with a decimal comma
 # Excel's plain "CSV" is in the system's code page. This error handler carries such bytes through unchanged.
 KEEP_BYTES = "surrogateescape"
+CLASS_TABLE = FileKind("table")
 LEFT_ALONE = "The file hasn't been changed. Choose another file name."
 
 
@@ -69,20 +69,8 @@ class CsvTable:
         """Replace the file in one step. Only this user can read a new file. Raises UsageError if that fails."""
         text = io.StringIO()
         csv.writer(text, delimiter=self._delimiter).writerows(self._rows)
-        target = self.file.resolve()
-        try:
-            with tempfile.TemporaryDirectory(dir=target.parent) as folder:
-                draft = Path(folder) / target.name
-                draft.touch(0o600)
-                draft.write_bytes(text.getvalue().encode(self._encoding, KEEP_BYTES))
-                if target.exists():
-                    shutil.copymode(target, draft)
-                replace_file(draft, target)
-        except OSError as error:
-            raise UsageError(
-                f"{self.file} can't be written: {error.strerror}.",
-                do="Close it if it's open in a spreadsheet, or choose another file.",
-            ) from error
+        content = text.getvalue().encode(self._encoding, KEEP_BYTES)
+        save_files(self.file, CLASS_TABLE, content, merged=True, private=True)
 
     def _parse(self, text: str, key: str) -> list[list[str]]:
         problem = f"its first row has no column named '{key}'"

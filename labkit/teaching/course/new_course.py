@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import shutil
+import os
 from pathlib import Path
 
-from labkit.errors import UsageError
+from labkit.base.file_owners import FileKind
+from labkit.base.user_files import Content, save_files
 from labkit.setup.course_folder import CORE_LESSONS, NOTEBOOKS, omitted_lessons, without_links
 
 EXAMPLE = Path(__file__).with_name("example")
@@ -18,16 +19,17 @@ def create_course(folder: Path) -> None:
     notebooks = [path for number in CORE_LESSONS for path in NOTEBOOKS.glob(f"{number}_*.ipynb")]
     notebooks += [NOTEBOOKS / "lecture.ipynb", NOTEBOOKS / "playground.ipynb"]
     omitted = omitted_lessons(notebooks)
-    try:
-        shutil.copytree(NOTEBOOKS / "images", folder / "images", copy_function=shutil.copyfile)
-        for path in [*notebooks, *EXAMPLE.glob("[!_]*.*")]:
-            text = without_links(path.read_text(encoding="utf-8"), omitted)
-            _write_unless_present(folder / path.name, text)
-        _write_unless_present(folder / ".gitignore", GITIGNORE)
-    except OSError as error:
-        raise UsageError(
-            f"The course can't be created in {folder}: {error.strerror}.", do="Choose another folder."
-        ) from error
+    contents: dict[str, Content] = {".gitignore": GITIGNORE}
+    for path in (NOTEBOOKS / "images").rglob("*"):
+        if path.is_file():
+            contents[path.relative_to(NOTEBOOKS).as_posix()] = path
+    for path in [*notebooks, *EXAMPLE.glob("[!_]*.*")]:
+        contents[path.name] = without_links(path.read_text(encoding="utf-8"), omitted)
+    # A new repository's own README.md and .gitignore stay.
+    missing = {name: content for name, content in contents.items() if not os.path.lexists(folder / name)}
+    if missing:
+        name, content = missing.popitem()
+        save_files(folder / name, FileKind("course", has_folder=True), content, missing, merged=True)
 
 
 def is_unused(folder: Path) -> bool:
@@ -35,8 +37,3 @@ def is_unused(folder: Path) -> bool:
     if not folder.is_dir():
         return not folder.exists()
     return all(path.name.startswith((".", "README", "LICENSE")) for path in folder.iterdir())
-
-
-def _write_unless_present(path: Path, text: str) -> None:
-    if not path.exists():
-        path.write_text(text, encoding="utf-8", newline="\n")

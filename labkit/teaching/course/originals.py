@@ -12,14 +12,12 @@ from __future__ import annotations
 
 import ast
 import functools
-import os
 import re
-import shutil
 from pathlib import Path
 from typing import Any
 
-from labkit.base.shared_files import replace_file
-from labkit.errors import UsageError
+from labkit.base.file_owners import FileKind
+from labkit.base.user_files import save_files
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import Cell, LessonFile, lesson_in
 from labkit.lesson.program_file import digest
@@ -45,17 +43,7 @@ def make_original(path: Path) -> None:
     notebook = as_original(path)
     if notebook == read_notebook(path) and not has_byte_order_mark(path):
         return
-    target = path.resolve()
-    draft = target.with_name(f".{target.name}.{os.getpid()}")
-    try:
-        draft.write_text(notebook_text(notebook), encoding="utf-8", newline="\n")
-        shutil.copymode(target, draft)
-        replace_file(draft, target)
-    except OSError as error:
-        raise UsageError(
-            f"{path} can't be written ({error.strerror}), so it wasn't changed.",
-            do="Make sure the folder is writable and the disk isn't full.",
-        ) from error
+    save_files(path, FileKind("notebook"), notebook_text(notebook), merged=True)
 
 
 def as_original(path: Path) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from sphinx.application import Sphinx
 from sphinx.util.docutils import docutils_namespace
 
 from labkit.base.paths import ROOT
+from labkit.base.user_files import explaining_failure
 from labkit.live.html_player import player_html, scenes_of
 from labkit.results.one_run.run import Run
 from labkit.setup.course_folder import current_course
@@ -24,6 +25,7 @@ from labkit.teaching.site.manual_links import PAGES_OUTSIDE_DOCS, with_site_link
 from labkit.teaching.site.opening_recorder import find_opening, opening_path
 from labkit.teaching.site.pictures import without_player, write_player
 from labkit.teaching.site.playground import copy_assets, playground_page, site_scenarios
+from labkit.teaching.site.site_files import HOME_PAGE, SAVED_WEBSITE, save_website
 
 HERE = Path(__file__).parent
 PLAYGROUND = "playground"  # the name of its notebook, its page, and the folder with its recordings
@@ -35,7 +37,10 @@ def write_website(executed: Path, target: Path, repository: str = "", url: str =
     A lesson has its outputs only if it's in the folder ``executed``. ``repository`` is the URL for links to the
     repository's files, to Binder and to Codespaces. ``url`` is the website's own address, for link previews.
     """
-    with tempfile.TemporaryDirectory(prefix="labkit-site-") as folder:
+    with (
+        explaining_failure(target / HOME_PAGE, SAVED_WEBSITE),
+        tempfile.TemporaryDirectory(prefix="labkit-site-") as folder,
+    ):
         source = Path(folder)
         if course := current_course():
             collect_course(course, source)
@@ -89,12 +94,15 @@ def build_pages(source: Path, recordings: Path, target: Path, repository: str = 
     settings = course_settings(course) if course else {}
     settings.update(html_context={"repository": repository, "course": course}, html_baseurl=url)
     doctrees = source / ".doctrees"
-    # Without the namespace, a second build in this process warns about what the first one has registered.
-    with docutils_namespace():
-        sphinx = Sphinx(source, HERE, target, doctrees, "html", settings, status=None, warningiserror=True)
-        if course:
-            connect_fixes(sphinx)
-        sphinx.build()
-    write_player(target / "_static")
-    copy_assets(recordings, target)
+    with tempfile.TemporaryDirectory(prefix="labkit-site-") as folder:
+        built = Path(folder)
+        # Without the namespace, a second build in this process warns about what the first one has registered.
+        with docutils_namespace():
+            sphinx = Sphinx(source, HERE, built, doctrees, "html", settings, status=None, warningiserror=True)
+            if course:
+                connect_fixes(sphinx)
+            sphinx.build()
+        write_player(built / "_static")
+        copy_assets(recordings, built)
+        save_website(built, target)
     return sphinx.statuscode == 0

@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from datetime import datetime, timezone
 from pathlib import Path
 
+from labkit.base.file_owners import FileKind
+from labkit.base.user_files import explaining_failure
 from labkit.base.words import csv_text
-from labkit.errors import UsageError
 from labkit.tools.diagnosis.api_readers.reports import QueueId
 from labkit.tools.diagnosis.measuring.balance import deliveries
 from labkit.tools.diagnosis.measuring.readings import QueueReading, WorkerReading
@@ -27,7 +28,7 @@ class SampleFile:
     Times are in UTC. A failed sample has the reason in the ``problem`` column.
 
     Raises:
-        UsageError: The file can't be written.
+        SaveError: The file can't be written.
     """
 
     def __init__(self, path: Path) -> None:
@@ -43,15 +44,10 @@ class SampleFile:
         self._write([_times(time) | {"problem": csv_text(problem)}])
 
     def _write(self, rows: list[dict[str, object]], mode: str = "a") -> None:
-        try:
+        with explaining_failure(self._path, FileKind("samples")):
             self._path.parent.mkdir(parents=True, exist_ok=True)
             with self._path.open(mode, encoding="utf-8", errors="replace", newline="") as file:
                 csv.DictWriter(file, COLUMNS).writerows(rows)
-        except OSError as error:
-            raise UsageError(
-                f"The samples can't be written to {self._path}: {error.strerror}.",
-                do="Choose another folder.",
-            ) from error
 
 
 def _times(seconds: float) -> dict[str, object]:

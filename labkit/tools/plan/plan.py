@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import overload
 
 from labkit.base import checks
+from labkit.base.user_files import save_files
 from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.scenarios import Focus
 from labkit.errors import UsageError
@@ -65,7 +66,7 @@ class Plan(TriedSettings):
         If most tasks have a start time but no arrival time, the ``waited`` columns hold only the delay that a setting
         would add to the times in the file.
         """
-        return report.to_csv(self, path)
+        return save_files(path, report.SAVED_TABLE, report.table_text(self))
 
     def render(self, interface: Interface = "python") -> str:
         """Return the table, the answer and the notes as plain text.

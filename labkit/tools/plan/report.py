@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import csv
+import io
 import math
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import numpy as np
 
+from labkit.base.file_owners import FileKind
 from labkit.base.words import duration, listed, plural, prefetch_limit
 from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.preparation.timers import DEFAULT_CONSUMER_TIMEOUT
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from labkit.tools.plan.worker_counts import Setting, TriedSettings
 
 COLUMNS = ("workers", "prefetch", "waited_median", "waited_95", "waited_longest", "busy")
+SAVED_TABLE = FileKind("plan's table", rb"\A" + ",".join(COLUMNS).encode())
 UNKNOWN_WAITS = "Waiting times are unknown: the file has no arrival times"
 OVERLAP = 0.1  # of a typical task: two tasks that overlap by less ran one after the other
 NOTICEABLE_WAIT = 0.001  # seconds
@@ -278,15 +280,14 @@ def rows(tried: TriedSettings) -> list[Mapping[str, float | int | str | None]]:
     ]
 
 
-def to_csv(tried: TriedSettings, path: str | Path) -> Path:
-    """Write the rows to a CSV file and return its path."""
-    path = Path(path)
+def table_text(tried: TriedSettings) -> str:
+    """Return the rows as CSV."""
     records = rows(tried)
-    with path.open("w", encoding="utf-8", newline="") as file:
-        writer = csv.DictWriter(file, list(records[0]))
-        writer.writeheader()
-        writer.writerows(row | {"prefetch": row["prefetch"] or "none"} for row in map(dict, records))
-    return path
+    text = io.StringIO()
+    writer = csv.DictWriter(text, list(records[0]))
+    writer.writeheader()
+    writer.writerows(row | {"prefetch": row["prefetch"] or "none"} for row in map(dict, records))
+    return text.getvalue()
 
 
 def table(tried: TriedSettings, form: str = "simple", only: Sequence[Setting] = ()) -> str:

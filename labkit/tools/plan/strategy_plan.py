@@ -10,6 +10,7 @@ from statistics import fmean
 
 from labkit.base import checks
 from labkit.base.progress import Wait, waiting
+from labkit.base.user_files import save_files
 from labkit.base.words import plural
 from labkit.compare import STRATEGIES
 from labkit.compare.feasibility import with_true_label
@@ -30,6 +31,7 @@ from labkit.tools.plan.findings import Findings
 from labkit.tools.plan.garbage import collector_paused
 from labkit.tools.plan.parallel_searches import process_count, search_all, warming_up
 from labkit.tools.plan.recommendation import choose, is_small_saving, rivals_of
+from labkit.tools.plan.report import SAVED_TABLE
 from labkit.tools.plan.strategy_option import StrategyOption
 from labkit.tools.plan.strategy_trials import StrategyTrials
 from labkit.tools.plan.target import Target
@@ -86,11 +88,12 @@ class StrategyPlan(Findings):
 
     def to_csv(self, path: str | Path) -> Path:
         """Write one row per strategy and number of workers to a CSV file, and return its path."""
-        return strategy_tables.write_csv(strategy_tables.rows(self), path)
+        return save_files(path, SAVED_TABLE, strategy_tables.table_text(strategy_tables.rows(self)))
 
     def groups_to_csv(self, path: str | Path) -> Path:
         """Write the waits of every class and every customer with each strategy to a CSV file, and return its path."""
-        return strategy_tables.write_csv(strategy_tables.group_rows(self), path)
+        text = strategy_tables.table_text(strategy_tables.group_rows(self))
+        return save_files(path, strategy_tables.SAVED_GROUPS, text)
 
     def render(self, interface: Interface = "python") -> str:
         """Return the tables, the recommendation and the notes as plain text. ``interface`` is as for ``Plan``."""

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import csv
 import html
+import io
 import textwrap
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from pathlib import Path
 from typing import Any, NamedTuple
 
+from labkit.base.file_owners import FileKind
 from labkit.base.words import called, csv_text, duration
 from labkit.results.phrases import one_line
 from labkit.results.ranking.focus import class_of, key_of
@@ -38,6 +39,7 @@ GROUP_COLUMNS = (
     "waited_95",
     "waited_longest",
 )
+SAVED_GROUPS = FileKind("table of waits", rb"\A" + ",".join(GROUP_COLUMNS).encode())
 
 
 class Table(NamedTuple):
@@ -194,16 +196,15 @@ def group_rows(plan: Findings) -> Iterator[Row]:
             yield dict(zip(GROUP_COLUMNS, values, strict=True)) | {"simulated": True}
 
 
-def write_csv(records: Iterator[Row] | Sequence[Row], path: str | Path) -> Path:
-    """Write the rows to a CSV file, and return its path."""
-    path = Path(path)
-    with path.open("w", encoding="utf-8", newline="") as file:
-        writer = csv.writer(file)
-        for number, row in enumerate(records):
-            if not number:
-                writer.writerow(row)
-            writer.writerow(_csv_cell(column, value) for column, value in row.items())
-    return path
+def table_text(records: Iterator[Row] | Sequence[Row]) -> str:
+    """Return the rows as CSV."""
+    text = io.StringIO()
+    writer = csv.writer(text)
+    for number, row in enumerate(records):
+        if not number:
+            writer.writerow(row)
+        writer.writerow(_csv_cell(column, value) for column, value in row.items())
+    return text.getvalue()
 
 
 def _csv_cell(column: str, value: object) -> object:

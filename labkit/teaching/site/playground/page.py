@@ -36,10 +36,8 @@ def playground_page(recordings: Path) -> NotebookNode:
 
 
 def copy_assets(recordings: Path, website: Path) -> None:
-    """Copy the page's script, style sheet and recordings into the website, replacing an earlier build's."""
+    """Copy the page's script, style sheet and recordings into the website."""
     target = website / ASSETS
-    if target.exists():
-        shutil.rmtree(target)
     shutil.copytree(STATIC, target)
     for name in (summary["name"] for summary in _summaries(recordings)):
         shutil.copytree(recordings / name, target / name, ignore=shutil.ignore_patterns(SUMMARY))

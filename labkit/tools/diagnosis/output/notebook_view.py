@@ -10,10 +10,10 @@ from labkit.base.notebook import in_notebook, show
 from labkit.errors import UsageError
 from labkit.live.live_loads import LiveLoads
 from labkit.tools.diagnosis.api_readers.address import management_api
-from labkit.tools.diagnosis.output import rendering, report_files, summary
+from labkit.tools.diagnosis.output import rendering, summary
 from labkit.tools.diagnosis.output.chart import watch_chart
+from labkit.tools.diagnosis.output.watch_folder import WatchFolder
 from labkit.tools.diagnosis.queue_watch import QueueWatch
-from labkit.tools.diagnosis.sample_file import SAMPLE_FILE
 from labkit.tools.diagnosis.sampler import QueueSampler
 
 FAST_WINDOW = 30.0  # seconds that the live chart shows
@@ -49,7 +49,7 @@ def watch_queue(
         The watch, with its ``verdict``, ``balance`` and ``findings``, and its ``loads`` for ``charts.loads``.
 
     Raises:
-        UsageError: An argument is invalid.
+        UsageError: An argument is invalid, or the files can't be saved in the folder.
         AccessRefusedError: The password is wrong, or the user lacks the ``monitoring`` tag.
         VirtualHostError: The virtual host doesn't exist.
         QueueMissingError: The queue doesn't exist.
@@ -61,9 +61,9 @@ def watch_queue(
     for name, value in (("seconds", seconds), ("longest_task", longest_task)):
         if value is not None:
             checks.seconds(name, value)
-    folder = None if save is None else Path(save)
+    folder = None if save is None else WatchFolder(Path(save))
     with management_api(None if url is None else str(url), vhost) as api:
-        csv_path = folder / SAMPLE_FILE if folder else None
+        csv_path = folder.growing_file if folder else None
         sampler = QueueSampler(api, queue, longest_task=longest_task, csv_path=csv_path)
         if not sampler.reader.is_single:
             raise UsageError(
@@ -78,9 +78,9 @@ def watch_queue(
                 for _ in sampler.follow(seconds):
                     pass
             show(_text(sampler), "")
-    sampler.require_a_sample()
     if folder:
-        report_files.save(sampler, folder)
+        folder.save(sampler)
+    sampler.require_a_sample()
     return sampler.watch
 
 

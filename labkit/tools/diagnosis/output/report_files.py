@@ -1,4 +1,4 @@
-"""Write a watch as JSON, and save it as a page and as charts.
+"""Write a watch as JSON, as a page and as charts.
 
 docs/own-system/loads.md describes the fields and the files.
 """
@@ -10,9 +10,7 @@ import html
 import importlib.util
 import json
 from dataclasses import asdict
-from pathlib import Path
 
-from labkit.errors import UsageError
 from labkit.tools.diagnosis.measuring.balance import MessageBalance
 from labkit.tools.diagnosis.output import rendering, summary
 from labkit.tools.diagnosis.queue_watch import QueueWatch
@@ -56,12 +54,8 @@ def as_json(sampler: QueueSampler) -> str:
     return json.dumps(report, indent=2)
 
 
-def save(sampler: QueueSampler, folder: Path) -> list[Path]:
-    """Write the page, and the chart of all queues. Return the paths.
-
-    Raises:
-        UsageError: A file can't be written.
-    """
+def report_contents(sampler: QueueSampler) -> dict[str, bytes]:
+    """Return the page, and the chart of all queues, by their file names."""
     watches = summary.by_urgency(sampler)
     urgent = [watch for watch in watches if watch.verdict.health in summary.NEEDS_ATTENTION]
     contents: dict[str, bytes] = {}
@@ -89,14 +83,7 @@ def save(sampler: QueueSampler, folder: Path) -> list[Path]:
     body = "".join([*pictures[:1], rendering.markup(blocks), *pictures[1:]])
     page = PAGE.format(title=html.escape(title), body=body)
     contents[REPORT_FILE] = page.encode("utf-8", "replace")
-    for name, content in contents.items():
-        try:
-            (folder / name).write_bytes(content)
-        except OSError as error:
-            raise UsageError(
-                f"{folder / name} can't be written: {error.strerror}.", do="Choose another folder."
-            ) from error
-    return [folder / name for name in contents]
+    return contents
 
 
 def _queue_fields(watch: QueueWatch) -> dict[str, object]:
