@@ -7,9 +7,10 @@ from types import SimpleNamespace
 import pytest
 
 from labkit.base import shared_files
+from labkit.base.file_owners import FileKind
 from labkit.base.paths import write_private
+from labkit.base.user_files import save_files
 from labkit.brokers.state_file import StateFile
-from labkit.ledger import ledger_file
 
 
 @pytest.fixture
@@ -41,7 +42,7 @@ def state_file(path):
     [
         write_private,
         lambda path, text: state_file(path).update(note=text),
-        lambda path, text: ledger_file.write(path, [text]),
+        lambda path, text: save_files(path, FileKind("note"), text),
     ],
     ids=["private file", "state file", "saved run"],
 )

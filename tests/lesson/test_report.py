@@ -2,7 +2,6 @@
 
 import asyncio
 import io
-import os
 import re
 import shutil
 import sys
@@ -15,6 +14,7 @@ import psutil
 import pytest
 from axe_playwright_python.sync_playwright import Axe
 from jupyter_core.utils import ensure_event_loop
+from support.base.full_disk import full_disk
 from support.commands.command_line import labkit_here
 from support.commands.terminal import Program, labkit
 from support.notebooks import kernels
@@ -292,12 +292,11 @@ def test_a_damaged_notebook_is_named(notebook, tmp_path, capsys, text):
     assert f"{path} is not a valid notebook" in capsys.readouterr().err
 
 
-def test_a_folder_without_write_permission_is_refused_before_a_lesson_runs(
-    notebook, tmp_path, monkeypatch, capsys
-):
-    monkeypatch.setattr(os, "access", lambda path, mode: path != tmp_path)
-    assert labkit_here("report", str(notebook("1 / 0")), "--to", str(tmp_path)) == 1
-    assert f"You don't have permission to write to {tmp_path}" in capsys.readouterr().err
+def test_a_full_disk_is_reported_before_a_lesson_runs(notebook, tmp_path, capsys):
+    path = notebook("1 / 0")
+    with full_disk(tmp_path):
+        assert labkit_here("report", str(path), "--to", str(tmp_path)) == 1
+    assert f"{tmp_path}: the disk is full" in capsys.readouterr().err
 
 
 def test_a_run_is_exported_as_one_page_that_plays(tmp_path, page):

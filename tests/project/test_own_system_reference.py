@@ -207,7 +207,7 @@ def test_plan_writes_the_documented_columns(tmp_path):
     uncertain = tasks.read([{"arrived": second, "latency": 2} for second in (0, 0.5, 3)])
     result = plan(uncertain, 2, strategies=["prefetch"], progress=False)
     assert header(result.to_csv(path)) == documented(PLAN, "Column of `plan.csv`")
-    assert header(result.groups_to_csv(path)) == documented(PLAN, "Column of `waits.csv`")
+    assert header(result.groups_to_csv(tmp_path / "waits.csv")) == documented(PLAN, "Column of `waits.csv`")
 
 
 def test_every_finding_and_state_is_documented():

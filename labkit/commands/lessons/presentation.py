@@ -13,6 +13,8 @@ import json
 import shutil
 from urllib.parse import unquote
 
+from labkit.base.file_owners import FileKind
+from labkit.base.progress import say
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import lesson_folder, notebooks_in
 from labkit.setup.lesson_copies import MINE
@@ -31,6 +33,9 @@ PLUGIN_SETTINGS: dict[str, dict[str, object]] = {
     "@jupyterlab/apputils-extension/themes": {},  # resets the font sizes that earlier releases set here
 }
 NOTES = MINE / "speaker-notes.html"
+SAVED_NOTES = FileKind(
+    "speaker notes", rb"(?s)\A[^\n]*<title>Speaker notes</title>.*\.anchor-link \{ display: none"
+)
 KEYS = (
     "Space or PageDown runs the next cell on the slide, or advances once all its cells have run. PageUp goes back.\n"
     "E lets you edit the code, and Home starts over. Esc exits the slides, and Alt+P returns to them."
@@ -42,6 +47,7 @@ def options(page: str = "") -> list[str]:
 
     The notes start with the lesson on JupyterLab's first ``page``, and wrap around to the earlier lessons.
     """
+    from labkit.base.user_files import SaveError, save_files
     from labkit.lesson.handout import speaker_notes
 
     for plugin, settings in PLUGIN_SETTINGS.items():
@@ -53,7 +59,10 @@ def options(page: str = "") -> list[str]:
     MINE.mkdir(exist_ok=True)
     first = unquote(page.rpartition("/")[2])
     lessons = sorted(notebooks_in(lesson_folder()), key=lambda path: (path.name < first, path.name))
-    NOTES.write_text(speaker_notes(lessons), encoding="utf-8")
+    try:
+        save_files(NOTES, SAVED_NOTES, speaker_notes(lessons))
+    except SaveError as error:  # the lecture can go ahead
+        say(error.what)
     return [OWN_SETTINGS, f"--LabApp.workspaces_dir={WORKSPACES}"]
 
 

@@ -30,8 +30,9 @@ MAX_PROBLEMS_SHOWN = 3
 
 
 def _earlier_timeline(file: Path, names: Collection[str]) -> list[str]:
-    """Return the name of the picture that ``labkit tap`` has saved beside this run, if it's to be drawn again."""
-    return saved_with(file, names) if has_signature(file, rb'\A\{"run": "tap", ') else []
+    """Return the name of the picture that ``labkit tap`` has saved beside this run, if any."""
+    is_tapped = has_signature(file, rb'\A\{"run": "tap", ')
+    return saved_with(file, [f"{file.stem}.png"]) if is_tapped else []
 
 
 SAVED_RUN = FileKind("run", rb'\A\{"run": .*"about": ', _earlier_timeline)

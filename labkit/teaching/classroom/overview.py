@@ -7,7 +7,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
 
+from labkit.base.file_owners import FileKind
+from labkit.base.log import ignoring
 from labkit.base.paths import FILES
+from labkit.base.user_files import SaveError, save_files
 from labkit.setup.course_folder import current_course, lesson_folder, notebooks_in, read_notebook, source_of
 from labkit.setup.lesson_copies import copies_folder
 
@@ -29,11 +32,14 @@ Start with the first lesson. Click a title to open it.
 | Lesson | Minutes | Deeper (optional) | Why it matters |
 |---|---|---|---|
 """
+SAVED_OVERVIEW = FileKind("list of lessons", rb"\A# The lessons\s+Start with the first lesson\.")
+SAVED_PLANS = FileKind("lesson plans", rb"\A# Lesson plans\s+Teach \[the whole story")
 
 
 def write_overview(folder: Path) -> None:
     """Write the list of lessons into a member's folder."""
-    (folder / FILE).write_text(HEAD + "".join(_rows()), encoding="utf-8")
+    with ignoring(SaveError):  # a page that the member has edited stays
+        save_files(folder / FILE, SAVED_OVERVIEW, HEAD + "".join(_rows()))
 
 
 def write_plans(folder: Path) -> None:
@@ -41,7 +47,8 @@ def write_plans(folder: Path) -> None:
     text = PLANS_SOURCE.read_text(encoding="utf-8").replace("(../../notebooks/", "(")
     if current_course():  # it may not have those lessons
         text = LESSON_LINK.sub(r"\1", text)
-    (folder / PLANS).write_text(OTHER_PAGE.sub(r"\1", text), encoding="utf-8")
+    with ignoring(SaveError):  # the teacher's own notes stay
+        save_files(folder / PLANS, SAVED_PLANS, OTHER_PAGE.sub(r"\1", text))
 
 
 def _rows() -> Iterator[str]:

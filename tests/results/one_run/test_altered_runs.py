@@ -142,7 +142,7 @@ def test_a_failed_save_keeps_the_earlier_file(saved, tmp_path, monkeypatch):
         raise OSError(28, "No space left on device")
 
     monkeypatch.setattr("pathlib.Path.replace", full)
-    with pytest.raises(SavedRunError, match="No space left"):
+    with pytest.raises(SavedRunError, match="the disk is full"):
         run.save(path)
     assert path.read_bytes() == before
     assert [each.name for each in tmp_path.iterdir()] == ["run.jsonl"]

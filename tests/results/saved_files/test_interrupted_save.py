@@ -4,6 +4,7 @@ import itertools
 import shutil
 from pathlib import Path
 
+import psutil
 import pytest
 
 from labkit import Run, charts
@@ -70,7 +71,8 @@ def interrupt_at(step, patch, folder, snapshot):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_an_interrupt_or_a_kill_at_any_step_leaves_the_old_result_or_the_new_one(kind, tmp_path):
+def test_an_interrupt_or_a_kill_at_any_step_leaves_the_old_result_or_the_new_one(kind, tmp_path, monkeypatch):
+    monkeypatch.setattr(psutil, "pid_exists", lambda pid: False)  # as after a real kill
     make, write, read = KINDS[kind]
     old = make(2)
     new = make(3)

@@ -219,11 +219,11 @@ def test_the_saved_report_has_the_findings_the_balance_and_the_charts_in_one_fil
         assert len({row["queue"] for row in csv.DictReader(file)}) == 50
 
 
-def test_without_matplotlib_the_saved_report_starts_with_the_findings(monkeypatch, tmp_path):
+def test_without_matplotlib_the_saved_report_starts_with_the_findings(monkeypatch):
     monkeypatch.setattr(report_files, "can_draw", lambda: False)
     (sampler,) = replay(made_up_broker(["jobs"], ["Ada"]), "jobs", "/")
-    (path,) = report_files.save(sampler, tmp_path)
-    page = path.read_text(encoding="utf-8")
+    (content,) = report_files.report_contents(sampler).values()
+    page = content.decode()
     assert "<img" not in page
     assert page.index("Ada") < page.index("matplotlib")
 
