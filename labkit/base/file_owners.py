@@ -40,6 +40,8 @@ class FileKind:
         has_folder: True if users name the result's folder, rather than its main file.
         snapshot: The hidden folder that holds the whole new result while its files are being replaced, for a result
             that the lab loads from several files.
+        is_disposable: True for a single file that nobody edits, and that labs with different state folders may take
+            turns writing. Its signature is enough, whatever the record says.
     """
 
     noun: str
@@ -47,6 +49,7 @@ class FileKind:
     companions: Callable[[Path, Collection[str]], Iterable[str]] | None = None
     has_folder: bool = False
     snapshot: str = ""
+    is_disposable: bool = False
 
 
 class Ownership:
@@ -66,6 +69,8 @@ class Ownership:
     def unchanged_files(self, names: Collection[str]) -> Digests:
         """Return the result's files that are still as the lab saved them. ``names`` are about to be written."""
         recorded = self.recorded()
+        if self._kind.is_disposable and has_signature(self._main, self._kind.signature):
+            return {self._main.name: [digest(self._main)]}
         if self._main.name not in recorded:
             recorded = self._recognized(names) | recorded
         current = {name: digest(self._main.parent / name) for name in recorded}

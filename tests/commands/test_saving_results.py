@@ -167,6 +167,16 @@ def test_a_comparison_leaves_nothing_of_the_one_before(tmp_path, monkeypatch, is
     assert len(Comparison.load(folder)) == 1
 
 
+@pytest.mark.parametrize("name", ["junit", "json"])
+def test_ci_jobs_with_different_state_folders_can_share_a_report_file(name, tmp_path, monkeypatch):
+    reports = set()
+    for number, job in enumerate(["first", "second", "first"]):
+        monkeypatch.setenv("LABKIT_HOME", str(tmp_path / job))
+        WRITERS[name](number, tmp_path)
+        reports.add((tmp_path / "judge").read_bytes())
+    assert len(reports) == 3
+
+
 def test_an_earlier_watch_stays_until_the_new_one_is_saved(tmp_path):
     save_watch(2, tmp_path)
     old = contents_of(tmp_path)

@@ -34,7 +34,9 @@ PLUGIN_SETTINGS: dict[str, dict[str, object]] = {
 }
 NOTES = MINE / "speaker-notes.html"
 SAVED_NOTES = FileKind(
-    "speaker notes", rb"(?s)\A[^\n]*<title>Speaker notes</title>.*\.anchor-link \{ display: none"
+    "speaker notes",
+    rb"(?s)\A[^\n]*<title>Speaker notes</title>.*\.anchor-link \{ display: none",
+    is_disposable=True,
 )
 KEYS = (
     "Space or PageDown runs the next cell on the slide, or advances once all its cells have run. PageUp goes back.\n"

@@ -30,9 +30,13 @@ TRIALS = (
     " restart, alarm"
 )
 PASSED, LOSES_TASKS, COULD_NOT_RUN, NOT_SHOWN = 0, 1, 2, 4  # 3 is a broker that is down
-JUNIT_REPORT = FileKind("JUnit report", rb'\A<\?xml[^>]*>\s*<testsuite name="labkit judge ')
+JUNIT_REPORT = FileKind(
+    "JUnit report", rb'\A<\?xml[^>]*>\s*<testsuite name="labkit judge ', is_disposable=True
+)
 JSON_REPORT = FileKind(
-    "JSON report", rb'\A\{\s*"program": .*,\s*"passed": \w+,\s*"summary": .*,\s*"trials": '
+    "JSON report",
+    rb'\A\{\s*"program": .*,\s*"passed": \w+,\s*"summary": .*,\s*"trials": ',
+    is_disposable=True,
 )
 
 

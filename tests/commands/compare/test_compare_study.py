@@ -37,7 +37,12 @@ def test_the_curves_fit_a_screen_and_are_saved(no_broker, tmp_path):
     assert done.returncode == 0 and len(done.stdout.splitlines()) <= 24
     assert [(row["seeds"], row["winner"]) for row in rows(tmp_path)] == [("10", "0"), ("10", "1")] * 5
     assert int(rows(tmp_path)[0]["done"]) > 5000
-    assert {path.name for path in tmp_path.iterdir()} >= {"curves.csv", "curves.png", "curves.svg", "study.json"}
+    assert {path.name for path in tmp_path.iterdir()} >= {
+        "curves.csv",
+        "curves.png",
+        "curves.svg",
+        "study.json",
+    }
 
 
 def test_the_measure_and_the_overhead_reach_the_saved_study(no_broker, tmp_path):
