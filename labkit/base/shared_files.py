@@ -37,8 +37,11 @@ def write_if_changed(path: Path, content: bytes) -> None:
             return
     path.parent.mkdir(parents=True, exist_ok=True)
     draft = path.with_name(f"{path.name}.{os.getpid()}")
-    draft.write_bytes(content)
-    replace_file(draft, path)
+    try:
+        draft.write_bytes(content)
+        replace_file(draft, path)
+    finally:
+        draft.unlink(missing_ok=True)
 
 
 def read_shared(path: Path) -> str:

@@ -12,17 +12,17 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from labkit.base.learner_files import moved_to_backup, reporting_write_errors
 from labkit.base.log import ignoring, logger
 from labkit.base.paths import COPIES, backup_path, work_folder
 from labkit.base.progress import say
 from labkit.base.shared_files import write_if_changed
 from labkit.base.words import listed
-from labkit.errors import SetupError, UsageError
+from labkit.errors import UsageError
 from labkit.setup.course_folder import NOTEBOOKS as NOTEBOOKS
 from labkit.setup.course_folder import (
     current_course,
@@ -89,9 +89,9 @@ class Copies:
                     continue
                 elif _same_cells(mine, copied):
                     if _has_outputs(mine):
-                        backups.append(backup_path(mine).name)
-                        mine.rename(mine.with_name(backups[-1]))
-                    self._copy(name)
+                        backups.append(self._back_up_and_copy(name).name)
+                    else:
+                        self._copy(name)
                     updated.append(_short_name(name))
                 elif _read_cells(mine) == _cells_in(fresh):
                     # The record is damaged or out of date, so the next update would take the copy for an edited one.
@@ -137,9 +137,9 @@ class Copies:
                 mine = self._mine / name
                 backup = None
                 if mine.exists() and _content(mine) != self._for_learners(self._originals / name):
-                    backup = backup_path(mine)
-                    mine.rename(backup)
-                self._copy(name)
+                    backup = self._back_up_and_copy(name)
+                else:
+                    self._copy(name)
                 former_backup = self._retire_former_copy(name)
                 done.append((mine, backup or former_backup))
         return done
@@ -204,10 +204,17 @@ class Copies:
 
     def _copy_pictures(self) -> None:
         """Copy the pictures of the lab's own lessons; learners do not edit them."""
-        if self._originals != current_course() and (pictures := self._originals / "images").is_dir():
-            shutil.copytree(
-                pictures, self._mine / "images", dirs_exist_ok=True, copy_function=shutil.copyfile
-            )
+        if self._originals == current_course():
+            return
+        for picture in self._originals.glob("images/**/*"):
+            if picture.is_file():
+                write_if_changed(self._mine / picture.relative_to(self._originals), picture.read_bytes())
+
+    def _back_up_and_copy(self, name: str) -> Path:
+        """Replace a notebook's copy, and return the old one's new path. If that fails, the old one stays."""
+        with moved_to_backup(self._mine / name) as backup:
+            self._copy(name)
+        return backup
 
     def _copy(self, name: str) -> None:
         """Copy one notebook, and then record it. After an interrupt in between, ``refresh`` adds the record."""
@@ -306,11 +313,6 @@ def _has_outputs(path: Path) -> bool:
 
 @contextlib.contextmanager
 def _report_write_errors(folder: Path) -> Iterator[None]:
-    try:
+    with reporting_write_errors(f"The lessons can't be copied to {folder}"):
         folder.mkdir(parents=True, exist_ok=True)
         yield
-    except OSError as error:
-        raise SetupError(
-            f"The lessons can't be copied to {folder}: {error}.",
-            do="Make sure the folder is writable and the disk isn't full, then try again.",
-        ) from error

@@ -5,9 +5,10 @@ For the lab's own lessons, these are the production programs. Standard library o
 
 from __future__ import annotations
 
+import contextlib
 from pathlib import Path
 
-from labkit.base.paths import backup_path
+from labkit.base.learner_files import moved_to_backup
 from labkit.base.progress import say
 from labkit.base.shared_files import write_if_changed
 from labkit.base.typed_commands import shell_word
@@ -67,11 +68,10 @@ class ProgramCopies:
                 continue
             original = self._originals / file
             copy = self._mine / file
-            backup = None
-            if copy.exists() and not _same_lines(copy, original):
-                backup = copy.rename(backup_path(copy))
-            _copy(original, copy)
-            _copy(original, self._remembered / file)
+            is_edited = copy.exists() and not _same_lines(copy, original)
+            with moved_to_backup(copy) if is_edited else contextlib.nullcontext() as backup:
+                _copy(original, copy)
+                _copy(original, self._remembered / file)
             copies.append((copy, backup))
         return copies
 

@@ -6,6 +6,7 @@ import subprocess
 
 import nbformat
 import pytest
+from support.base.full_disk import files_in, full_disk
 from support.commands.terminal import ROOT
 
 from labkit.errors import SetupError, UsageError
@@ -241,3 +242,27 @@ def test_the_links_of_a_lesson_work_in_its_copy(tmp_path):
     assert [link for link in links - upward if not (tmp_path / "mine" / link).exists()] == []
     # A learner's folder is next to that of the originals.
     assert [link for link in upward if not (NOTEBOOKS / link).exists()] == []
+
+
+@pytest.mark.parametrize("after_writes", [0, 1])  # the copy, and then its record
+@pytest.mark.parametrize("action", ["reset", "refresh"])
+def test_a_full_disk_leaves_the_learners_notebook_as_it_was(copies, mine, original, action, after_writes):
+    answer = nbformat.v4.new_output("stream", text="my answer")
+    nbformat.write(notebook(*sources(mine), outputs=[answer]), mine)
+    update(original)
+    before = files_in(mine.parent)
+    run = copies.refresh if action == "refresh" else lambda: copies.reset("03")
+    with full_disk(after_writes) as refused, pytest.raises(SetupError, match="disk is full"):
+        run()
+    assert len(refused) == 1
+    assert files_in(mine.parent) == before
+    run()
+    assert sources(mine) == ["second version"]
+    assert len(files_in(mine.parent)) == len(before) + 1
+
+
+def test_a_full_disk_does_not_matter_if_the_copies_are_up_to_date(copies, mine):
+    before = files_in(mine.parent)
+    with full_disk():
+        copies.refresh()
+    assert files_in(mine.parent) == before

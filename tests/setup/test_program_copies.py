@@ -1,7 +1,9 @@
 """The production programs are copied to the learner's folder, and an edited copy is never overwritten."""
 
 import pytest
+from support.base.full_disk import files_in, full_disk
 
+from labkit.errors import SetupError
 from labkit.setup.lesson_copies import NOTEBOOKS, Copies
 
 
@@ -52,3 +54,13 @@ def test_reset_keeps_an_edited_copy_as_a_backup(tmp_path, copy):
     ((fresh, backup),) = Copies(tmp_path / "notebooks", tmp_path / "mine").reset("production")
     assert (fresh, fresh.read_text()) == (copy, "first version\n")
     assert backup.read_text() == "my work\n"
+
+
+@pytest.mark.parametrize("after_writes", [0, 1])  # the copy, and then its record
+def test_a_full_disk_leaves_an_edited_copy_as_it_was(tmp_path, original, copy, after_writes):
+    copy.write_text("my work\n")
+    original.write_text("second version\n")
+    before = files_in(tmp_path)
+    with full_disk(after_writes), pytest.raises(SetupError, match="disk is full"):
+        Copies(tmp_path / "notebooks", tmp_path / "mine").reset("production")
+    assert files_in(tmp_path) == before
