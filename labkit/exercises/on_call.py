@@ -21,6 +21,7 @@ from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import card
 from labkit.lesson.management_page import page
+from labkit.lesson.program_file import NO_LESSON, ProgramFile
 from labkit.programs.program import Program
 
 FOLDER = Path("on_call")  # with the programs, beside the notebook
@@ -172,6 +173,18 @@ CAUSES = {
 }
 
 
+def _write_programs(cause: InjectedBug) -> None:
+    """Write the programs with this bug, and back up the learner's fix for the previous one."""
+    for name, text in cause.broken().items():
+        file = ProgramFile(str(FOLDER / name))
+        # Release 0.10 didn't record what it wrote.
+        if any(file.contains(bug.broken()[name]) for bug in CAUSES.values()):
+            file.adopt()
+        # Saying which file it was gives nothing away, because the edit was for the previous incident.
+        if backup := file.write(NO_LESSON, text):
+            print(f"Your previous version of {name} is now in {backup}.")
+
+
 class OnCallIncident(Exercise):
     """One call: ``logs()`` prints the programs' output; ``check()`` runs the programs as they are now."""
 
@@ -197,9 +210,7 @@ class OnCallIncident(Exercise):
         self.queue = lab.queue("emails", arguments=dead)
         if not lab.taps:
             lab.tap()
-        FOLDER.mkdir(exist_ok=True)
-        for name, text in cause.broken().items():
-            (FOLDER / name).write_text(text, encoding="utf-8")
+        _write_programs(cause)
         self.workers: list[Program] = []
         self._begin()
         self._began = time.monotonic()

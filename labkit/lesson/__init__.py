@@ -3,6 +3,7 @@
 from labkit.lesson import cell_hooks  # noqa: F401 - it prepares a notebook's kernel
 from labkit.lesson.cards import card, folded, html_lines
 from labkit.lesson.claims import ClaimError, claims, tested_versions
+from labkit.lesson.kept_programs import save_program
 from labkit.lesson.management_page import PageQuestion, look, page
 from labkit.lesson.predictions import Prediction, predict
 from labkit.lesson.questions import Question, Questions
@@ -20,5 +21,6 @@ __all__ = [
     "look",
     "page",
     "predict",
+    "save_program",
     "tested_versions",
 ]

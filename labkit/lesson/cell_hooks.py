@@ -17,16 +17,17 @@ from typing import Any
 from labkit.base.log import ignoring
 from labkit.base.notebook import STOPPED, in_notebook, interrupted, show, take_interventions
 from labkit.compare.course_file import load_course
-from labkit.errors import LabError
+from labkit.errors import LabError, SetupError
 from labkit.lab import open_labs
 from labkit.lesson import changes
 from labkit.lesson.cards import card, html_lines
 from labkit.lesson.cell_finder import CellFinder, Request
 from labkit.lesson.cell_history import CellHistory, Execution
 from labkit.lesson.cell_names import acts_on_lab, names_in
-from labkit.lesson.kept_programs import keep, mention_edits, provide
+from labkit.lesson.kept_programs import keep, keep_arguments, mention_edits, provide
 from labkit.lesson.lesson_file import SET_UP, Cell, LessonFile, find_lesson
 from labkit.lesson.notebook_paths import VS_CODE_VARIABLE
+from labkit.lesson.program_file import ProgramFile
 from labkit.lesson.restart_button import offer_restarts
 from labkit.live.display import show_players
 from labkit.setup.course_folder import KEEPS
@@ -51,6 +52,7 @@ class CellHooks:
         self._in_hook = False  # True while ``before`` runs other cells
         self._refusal = ""  # why the present cell must not run
         self._postponed = False  # the present cell has to wait for a cell above it
+        self._is_written = False  # ``before`` has saved the present cell's program in place of %%writefile
         self._is_guarded = False  # the present cell reports a changed experiment
         self._history = CellHistory(shell.user_ns)
         self._execution: Execution | None = None  # of the present cell
@@ -76,6 +78,8 @@ class CellHooks:
                     self._prepare(lesson, cell, request.source)
             except KeyboardInterrupt:
                 self._refusal = STOPPED
+            except SetupError as error:
+                self._refusal = str(error)
 
     def catch_up(self) -> None:
         """Take note of the set-up cell if it is running now: in most kernels, its imports register the hooks."""
@@ -93,7 +97,7 @@ class CellHooks:
             refused = InputRejected(self._refusal)
             refused._render_traceback_ = lambda: [self._refusal]  # type: ignore[attr-defined]
             raise refused
-        if self._postponed:
+        if self._postponed or self._is_written:
             tree.body = []
         elif self._is_guarded and tree.body:
             return changes.guarded(tree)
@@ -115,6 +119,7 @@ class CellHooks:
         """Forget what concerned the previous cell."""
         self._skipped = False
         self._postponed = False
+        self._is_written = False
         self._is_guarded = False
         self._refusal = ""
         if self._execution is not None:
@@ -150,6 +155,8 @@ class CellHooks:
                 self._postpone(cell, needed)
                 return
             self._ran[cell.id] = source
+        _adopt_programs(lesson)
+        self._replace_writefile(source)
         self._write_programs(lesson, cell, source)
         self._execution = self._record(lesson, cell, source)
         self._execution.load.start()
@@ -295,6 +302,13 @@ class CellHooks:
                 return
             self._ran[cell.id] = sources[cell.id]
 
+    def _replace_writefile(self, source: str) -> None:
+        """Save a ``%%writefile`` cell as ``%%keep`` would, because IPython overwrites edits to the file."""
+        line, _, text = source.partition("\n")
+        if line.startswith("%%writefile") and (arguments := keep_arguments(line)):
+            keep(arguments, text)
+            self._is_written = True
+
     def _write_programs(self, lesson: LessonFile, cell: Cell | None, source: str) -> None:
         """Provide the programs of the cells above: all of them if this cell names one, and those that are missing.
 
@@ -307,13 +321,22 @@ class CellHooks:
             return
         for name, writer in writers.items():
             line, _, text = writer.source.partition("\n")
-            missing = not Path(name).exists()
-            if line.startswith("%%keep") and (named or missing):
-                provide(line.removeprefix("%%keep"), text, lesson.saved_at)
+            arguments = keep_arguments(line)
+            if arguments and (named or not Path(name).exists()):
+                provide(arguments, text, lesson.saved_at)
                 if name in named:
                     mention_edits(name)
-            elif missing:
-                Path(name).write_text(text, encoding="utf-8")
+
+
+def _adopt_programs(lesson: LessonFile) -> None:
+    """Record the unedited files that have no record, because ``%%writefile`` wrote them."""
+    for name, writer in lesson.program_cells(None).items():
+        file = ProgramFile(name)
+        if file.path.is_file() and file.origin() is None:
+            text = writer.source.partition("\n")[2]
+            with ignoring(OSError):
+                if file.contains(text) or not changes.program_differs(name, writer):
+                    file.adopt()
 
 
 def register() -> None:

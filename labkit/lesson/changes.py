@@ -67,12 +67,13 @@ def changes_in(lesson: LessonFile, cell: Cell | None, source: str) -> list[str]:
     for name, writer in lesson.program_cells(cell).items():
         # A helper function may start the section's program without the cell naming it.
         may_run = name in source or (cell.uses_lab and writer.section == cell.section)
-        if may_run and _program_differs(name, writer):
+        if may_run and program_differs(name, writer):
             changes.append(f"changed {name}")
     return changes
 
 
-def _program_differs(name: str, writer: Cell) -> bool:
+def program_differs(name: str, writer: Cell) -> bool:
+    """Return True if this file differs from the program that its cell had in the original lesson."""
     magic_line = writer.source.partition("\n")[0]
     with ignoring(OSError):  # a missing program gets its own error when it is started
         text = Path(name).read_text(encoding="utf-8", errors="replace")

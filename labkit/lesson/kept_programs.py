@@ -3,6 +3,9 @@
 ``%%keep 04 worker.py`` at the top of a cell writes the cell to ``worker.py``, as ``%%writefile`` does. An edit made in
 a cell is safe in its notebook. An edit made to the file itself is backed up before a cell replaces it.
 
+``%%keep as web.py`` does the same for a file that belongs to one experiment. Such a program may be wrong on purpose,
+so the lab doesn't point out its mistakes.
+
 nbclient and papermill save the programs in their working directory instead of next to the notebook. Files such as
 ``worker_03.py`` are ignored; only earlier releases wrote them.
 """
@@ -15,11 +18,12 @@ from pathlib import Path
 from labkit.errors import UsageError
 from labkit.lab import open_labs
 from labkit.lesson.old_mails import remove_old_mails
-from labkit.lesson.program_file import ProgramFile
+from labkit.lesson.program_file import NO_LESSON, ProgramFile
 from labkit.lesson.program_file import digest as digest
 from labkit.programs.program_lookup import kept_names
 
 _LINE = re.compile(r"(\d\d[a-z]?) ([a-z_]+\.py)")
+_AS_LINE = re.compile(r"as ([\w./][\w./-]*)")
 # Each program's cell as it last ran in this kernel, with any edits that haven't been saved in the notebook yet.
 _cells_run: dict[Path, str] = {}
 
@@ -27,11 +31,37 @@ _cells_run: dict[Path, str] = {}
 def keep(line: str, cell: str) -> None:
     """Save the cell as a program: ``%%keep 04 worker.py``. Any edits made to the file itself are backed up first.
 
-    Raises UsageError for a line of another form.
+    Raises UsageError for a line of another form, and SetupError if the file can't be written.
     """
     lesson, file = _register(line)
     _save(file, lesson, cell)
     _cells_run[file.path] = cell
+
+
+def save_program(name: str, text: str) -> None:
+    """Write a program that a cell has put together. Like ``%%keep``, this first backs up any edits to the file.
+
+    Args:
+        name: The file's path, relative to the current folder.
+        text: The program.
+
+    Raises:
+        SetupError: The file can't be written, for example because the disk is full.
+    """
+    _save(ProgramFile(name), NO_LESSON, text)
+
+
+def keep_arguments(first_line: str) -> str | None:
+    """Return the arguments with which ``keep`` writes the cell that starts with this line, or None if it can't.
+
+    Learners' copies of release 0.10's lessons have cells that start with ``%%writefile FILE``.
+    """
+    magic, _, arguments = first_line.strip().partition(" ")
+    if magic == "%%keep":
+        return arguments
+    if magic == "%%writefile" and _AS_LINE.fullmatch(f"as {arguments}"):
+        return f"as {arguments}"
+    return None
 
 
 def provide(line: str, saved_cell: str, saved_at: int) -> None:
@@ -47,6 +77,9 @@ def provide(line: str, saved_cell: str, saved_at: int) -> None:
     lesson, file = _register(line)
     cell = _cells_run.get(file.path, saved_cell)
     origin = file.origin()
+    if lesson == NO_LESSON and origin is None and file.path.exists():
+        # No other lesson uses this name, so the file is the learner's version of what %%writefile wrote.
+        return
     if origin and file.path.exists():
         # After a kernel restart, the file may hold an edit to the cell that the notebook's file doesn't have yet.
         is_newer = file.path not in _cells_run and origin.lesson == lesson and origin.written_at > saved_at
@@ -58,18 +91,18 @@ def provide(line: str, saved_cell: str, saved_at: int) -> None:
 def mention_edits(name: str) -> None:
     """Tell the learner if the program that is about to run differs from its cell."""
     if ProgramFile(name).is_edited():
-        print(
-            f"Using {name} with your edits to the file. To go back to the cell's version, rerun its %%keep cell."
-        )
+        print(f"Using {name} with your edits to the file. To undo them, rerun the cell that writes it.")
 
 
 def _register(line: str) -> tuple[str, ProgramFile]:
-    """Return the lesson and the file that ``%%keep`` names, and make the lab treat that file as the learner's."""
+    """Return the lesson and the file that ``%%keep`` names, and make the lab diagnose a lesson's own program."""
+    if match := _AS_LINE.fullmatch(line.strip()):
+        return NO_LESSON, ProgramFile(match[1])
     match = _LINE.fullmatch(line.strip())
     if not match:
         raise UsageError(
             f"Invalid arguments for %%keep: {line!r}.",
-            do="Specify the lesson number and the file name, for example: %%keep 04 worker.py",
+            do="Specify the file name like this: %%keep 04 worker.py, or %%keep as web.py",
         )
     lesson, name = match.groups()
     kept_names.add(name)
@@ -81,7 +114,7 @@ def _save(file: ProgramFile, lesson: str, cell: str) -> None:
     previous = file.origin()
     changes_file = not file.contains(cell)
     backup = file.write(lesson, cell.removesuffix("\n") + "\n")
-    sentences = [f"Saved {file.path.name}."]
+    sentences = [f"Saved {file.name}."]
     if backup and previous:
         sentences.append(f"You had edited the file itself, so your version is now in {backup}.")
     elif backup:
@@ -90,6 +123,6 @@ def _save(file: ProgramFile, lesson: str, cell: str) -> None:
         sentences.append(f"To get lesson {previous.lesson}'s version back, rerun its cell in that lesson.")
     print(*sentences)
     begins_lesson = file.path not in _cells_run and (previous is None or previous.lesson != lesson)
-    if changes_file and begins_lesson:
+    if changes_file and begins_lesson and lesson != NO_LESSON:
         for lab in open_labs.labs()[:1]:
             remove_old_mails(lab.broker)

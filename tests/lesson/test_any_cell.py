@@ -1,5 +1,7 @@
 """The cells of a lesson can be run in any order: in a kernel of the lab's Jupyter, on a real broker."""
 
+import shutil
+
 import pytest
 from nbformat import v4, write
 from support.notebooks.kernels import client_of, interrupt, kernel_of, run
@@ -130,6 +132,38 @@ def test_a_skipped_program_is_written_and_an_edited_file_runs_until_its_cell_doe
 
 def test_a_skipped_program_is_written_also_for_a_cell_that_does_not_name_it(kernel):
     assert kernel.run("imports").endswith("from a helper\n")
+
+
+def test_a_writefile_cell_from_release_0_10_backs_up_only_an_edited_file(kernel):
+    helper = kernel.path.with_name("helper.py")
+
+    def left_by_0_10(text):
+        helper.write_text(text)
+        (helper.parent / ".kept" / "helper.py.txt").unlink(missing_ok=True)
+
+    def backups():
+        return [path.read_text() for path in helper.parent.glob("backups/helper-*")]
+
+    left_by_0_10("print('from a helper')\n")
+    kernel.run("helper", "%%writefile helper.py\nprint('an edit to the cell')")
+    assert (helper.read_text(), backups()) == ("print('an edit to the cell')\n", [])
+    left_by_0_10("print('my own')\n")
+    assert kernel.run("added", "exec(open('helper.py').read())").endswith("my own\n")
+    assert kernel.run("helper").endswith("helper-1.py.\n")
+    assert (helper.read_text(), backups()) == ("print('from a helper')\n", ["print('my own')\n"])
+
+
+def test_a_cell_does_not_run_if_its_program_cannot_be_saved(kernel):
+    program = kernel.path.with_name("helper.py")
+    program.write_text("my work")
+    obstacle = program.with_name("backups")
+    shutil.rmtree(obstacle, ignore_errors=True)
+    obstacle.touch()
+    shown = kernel.run("helper")
+    obstacle.unlink()
+    assert "can't be saved" in shown
+    assert program.read_text() == "my work"
+    program.unlink()
 
 
 def test_a_cell_that_fails_after_a_skipped_step_says_so(kernel):

@@ -1,13 +1,17 @@
 """A kept program contains what its cell says, and an edit made to the file itself is never lost."""
 
 import os
+import re
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+from support.base.full_disk import files_in, full_disk
 
-from labkit.errors import UsageError
+from labkit.errors import SetupError, UsageError
 from labkit.lesson import kept_programs
-from labkit.lesson.kept_programs import keep, provide
+from labkit.lesson.kept_programs import keep, provide, save_program
+from labkit.setup.course_folder import NOTEBOOKS, read_notebook, source_of
 
 pytestmark = pytest.mark.quick
 
@@ -70,7 +74,7 @@ def test_a_file_of_unknown_origin_is_backed_up_exactly_and_other_files_stay():
 def test_an_edit_stays_if_it_cannot_be_backed_up():
     WORKER.write_text(EDITED)
     Path("backups").touch()
-    with pytest.raises(FileExistsError):
+    with pytest.raises(SetupError):
         keep("04 worker.py", ORIGINAL)
     assert programs() == {"worker.py": EDITED}
 
@@ -127,3 +131,55 @@ def test_the_record_is_replaced_instead_of_being_rewritten_under_a_reader():
     os.link(".kept/worker.py.txt", "being-read")
     keep("05 worker.py", OTHER)
     assert Path("being-read").read_text().startswith("04 ")
+
+
+WRITERS = [
+    lambda name, text: keep(f"as {name}", text),
+    save_program,
+]
+
+
+@pytest.mark.parametrize("write", WRITERS)
+@pytest.mark.parametrize(("name", "backup"), [("a.html", "backups/a-1.html"), ("b/c.py", "b/backups/c-1.py")])
+def test_any_file_is_backed_up_only_if_it_was_edited(write, name, backup):
+    write(name, OTHER)
+    write(name, ORIGINAL)
+    assert not Path(backup).exists()
+    Path(name).write_text(EDITED)
+    write(name, ORIGINAL)
+    assert (Path(name).read_text(), Path(backup).read_text()) == (ORIGINAL, EDITED)
+
+
+def test_only_a_lessons_own_program_is_diagnosed_and_clears_the_terminals_queues(monkeypatch):
+    cleared = []
+    monkeypatch.setattr(kept_programs, "kept_names", set())
+    monkeypatch.setattr(kept_programs.open_labs, "labs", lambda: [SimpleNamespace(broker="broker")])
+    monkeypatch.setattr(kept_programs, "remove_old_mails", cleared.append)
+    keep("as hangs.py", ORIGINAL)
+    assert (kept_programs.kept_names, cleared) == (set(), [])
+    keep("08 watch.py", ORIGINAL)
+    assert (kept_programs.kept_names, cleared) == ({"watch.py"}, ["broker"])
+
+
+def test_no_lesson_writes_a_program_in_another_way():
+    notebooks = [*NOTEBOOKS.glob("*.ipynb"), *NOTEBOOKS.parent.glob("labkit/**/example/*.ipynb")]
+    cells = [cell for path in notebooks for cell in read_notebook(path)["cells"]]
+    sources = [source_of(cell) for cell in cells if cell["cell_type"] == "code"]
+    assert len(notebooks) > 20
+    assert [source for source in sources if re.search(r"%%writefile|\.write_text\(", source)] == []
+
+
+@pytest.mark.parametrize("after_writes", [0, 1, 2])  # the backup, the program, and then the record
+def test_a_full_disk_costs_no_edit_and_leaves_no_empty_file(after_writes):
+    keep("04 worker.py", ORIGINAL)
+    WORKER.write_text(OTHER)
+    keep("04 worker.py", ORIGINAL)
+    WORKER.write_text(EDITED)
+    with full_disk(after_writes) as refused, pytest.raises(SetupError, match="disk is full"):
+        keep("05 worker.py", ORIGINAL)
+    assert len(refused) == 1
+    expected = {"worker.py": EDITED if after_writes < 2 else ORIGINAL, "backups/worker-1.py": OTHER}
+    if after_writes:
+        expected["backups/worker-2.py"] = EDITED
+    assert programs() == expected
+    assert files_in(Path()).keys() == {*expected, ".kept/worker.py.txt"}

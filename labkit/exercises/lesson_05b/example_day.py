@@ -10,7 +10,8 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
 
-from labkit.base.paths import backup_path
+from labkit.base.learner_files import moved_to_backup, reporting_write_errors
+from labkit.base.shared_files import write_if_changed
 
 FILE_NAME = "example_day.csv"
 # With some seeds, the lesson's short race hinges on whether a worker is free a millisecond before an email arrives.
@@ -42,11 +43,13 @@ def write_example_day() -> Path:
     """
     path = Path(FILE_NAME)
     content = _csv_text().encode()
-    if path.exists() and path.read_bytes() != content:
-        backup = path.rename(backup_path(path))
-        print(f'Your edited {path} was renamed to {backup}. To use it, set file = "{backup}".')
-    if not path.exists():
-        path.write_bytes(content)
+    with reporting_write_errors(f"{path} can't be saved"):
+        if path.exists() and path.read_bytes() != content:
+            with moved_to_backup(path) as backup:
+                write_if_changed(path, content)
+            print(f'Your edited {path} was renamed to {backup}. To use it, set file = "{backup}".')
+        else:
+            write_if_changed(path, content)
     return path
 
 

@@ -13,6 +13,7 @@ import pika
 
 from labkit import tasks
 from labkit.base.log import ignoring
+from labkit.base.paths import backup_path
 from labkit.base.waiting import becomes_true
 from labkit.base.words import brief, natural, plural
 from labkit.brokers.faults import can_alarm, memory_alarm
@@ -92,7 +93,7 @@ def set_aside(filename: str) -> None:
     """Rename a file left by an earlier run, if there is one. It may be the learner's, so it's never deleted."""
     path = Path(filename)
     if path.exists():
-        renamed = path.rename(path.with_stem(f"{path.stem}-{int(time.time())}"))
+        renamed = path.rename(backup_path(path))
         print(f"The existing {path} was renamed to {renamed}.")
 
 

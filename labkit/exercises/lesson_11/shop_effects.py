@@ -7,6 +7,7 @@ import base64
 import contextlib
 import functools
 import html
+import io
 import json
 import os
 import re
@@ -21,14 +22,18 @@ from typing import Any, NamedTuple
 from aiosmtpd.controller import Controller
 from PIL import Image, ImageOps
 
-from labkit.base.log import ignoring, logger
+from labkit.base.learner_files import reporting_write_errors
+from labkit.base.log import logger
 from labkit.base.ports import LOOPBACK
+from labkit.base.shared_files import write_if_changed
 from labkit.lab import Lab
 from labkit.lesson import card
+from labkit.lesson.experiment_files import clear_results
+from labkit.lesson.program_file import back_up
 from labkit.tasks import JSON, Task
 
 FOLDER = "shop"  # below the folder in which the programs run
-EFFECT = re.compile(r"(\d+|[0-9a-f-]{36})\.png|books\.db.*|photo\.jpg")  # files of an earlier run
+EFFECT = re.compile(r"(\d+|[0-9a-f-]{36})\.png|books\.db.*")  # files of an earlier run
 MAIL_SECONDS = 0.5  # that the mail server takes for an email; slow enough to follow in the picture
 PRICE = 12  # euros, of every order
 READY_TIMEOUT = 30.0  # seconds until the mail server must answer, also on a busy machine
@@ -54,6 +59,16 @@ def _photo(size: tuple[int, int]) -> Image.Image:
     return ImageOps.colorize(fractal, "#0b2a4a", "#ffffff", "#e69f00")
 
 
+def _write_photo(path: Path, size: tuple[int, int]) -> None:
+    """Write the photo that the orders name. If a different one is there, back it up first."""
+    jpeg = io.BytesIO()
+    _photo(size).save(jpeg, "JPEG")
+    with reporting_write_errors(f"{path} can't be saved"):
+        if path.exists() and path.read_bytes() != jpeg.getvalue():
+            print(f"This lesson needs its own {path}, so the previous one is now in {back_up(path)}.")
+        write_if_changed(path, jpeg.getvalue())
+
+
 class _MailServer(Controller):
     """A mail server on any free port; aiosmtpd itself would look for it at port 0, which was asked for."""
 
@@ -76,11 +91,8 @@ class Shop:
         self.folder = home / FOLDER
         self.database = self.folder / "books.db"
         self.folder.mkdir(exist_ok=True)
-        for file in self.folder.iterdir():
-            if EFFECT.fullmatch(file.name):  # others are the learner's
-                with ignoring(PermissionError):  # Windows keeps what another program has open
-                    file.unlink()
-        _photo(photo_size).save(self.folder / "photo.jpg")
+        clear_results(self.folder, [file for file in self.folder.iterdir() if EFFECT.fullmatch(file.name)])
+        _write_photo(self.folder / "photo.jpg", photo_size)
         self.emails: list[EmailMessage] = []  # oldest first
         self.busy = 0  # clients that are waiting to hand over an email
         self.unanswered = 0  # clients that don't know yet that their email was accepted

@@ -10,6 +10,8 @@ from typing import Any
 import numpy as np
 
 from labkit.base import checks
+from labkit.base.learner_files import reporting_write_errors
+from labkit.base.shared_files import write_if_changed
 from labkit.base.words import plural
 from labkit.errors import UsageError
 from labkit.exercises.shared.exercise import expect, expect_numbers
@@ -65,7 +67,8 @@ def example(path: str | Path) -> Path:
         for hour in range(9, 13)
         for at, took in zip(sorted(random.integers(0, 20, 100)), random.uniform(0.2, 9, 100), strict=True)
     ]
-    path.write_text("\n".join(["enqueued_at,runtime", *rows, ""]), encoding="utf-8")
+    with reporting_write_errors(f"{path} can't be saved"):
+        write_if_changed(path, "\n".join(["enqueued_at,runtime", *rows, ""]).encode())
     return path
 
 

@@ -16,6 +16,8 @@ from labkit.exercises.lesson_14.order_check import check_order
 from labkit.exercises.shared.exercise import Function
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
+from labkit.lesson.experiment_files import clear_results
+from labkit.lesson.program_file import back_up
 
 ANY_PORT = 0  # the system picks one as the server starts listening, so no other program can take it first
 LISTENING = "Running on http"  # how the line begins in which Flask prints its address
@@ -23,6 +25,7 @@ POLL_INTERVAL = 0.2  # seconds between two requests for the status of a report
 POLL_TIMEOUT = 20.0  # seconds without a change after which the browser stops polling
 FINAL_STATUSES = ("done", "failed", "not ordered")
 NO_STATUS = "no status"
+DATABASE = Path("reports.db")
 OUTAGE_FILE = Path("outage")  # report_worker.py fails while this file exists
 
 texts = Texts("lesson_14")
@@ -32,8 +35,8 @@ before, pager = texts.questions("before", "pager")
 def serve(lab: Lab, program: str = "web.py") -> str:
     """Start the web application with an empty queue and database, and return its address."""
     lab.queue("reports")
-    Path("reports.db").unlink(missing_ok=True)
-    OUTAGE_FILE.unlink(missing_ok=True)
+    clear_results(DATABASE, [DATABASE])
+    _end_outage()
     return start_server(lab, program)
 
 
@@ -62,7 +65,14 @@ def outage() -> Iterator[None]:
     try:
         yield
     finally:
-        OUTAGE_FILE.unlink(missing_ok=True)
+        _end_outage()
+
+
+def _end_outage() -> None:
+    # The lesson's own file is empty.
+    if OUTAGE_FILE.is_file() and OUTAGE_FILE.stat().st_size:
+        print(f"This lesson uses the name {OUTAGE_FILE}, so your file is now in {back_up(OUTAGE_FILE)}.")
+    OUTAGE_FILE.unlink(missing_ok=True)
 
 
 def poll(url: str, timeout: float = POLL_TIMEOUT) -> list[requests.Response]:

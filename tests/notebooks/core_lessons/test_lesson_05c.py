@@ -159,7 +159,7 @@ def test_the_script_has_the_latest_cells_and_edits_to_the_file_are_backed_up(ker
     execute(kernel, CELLS["measure"].replace("Ben", "Zoë"))
     execute(kernel, CELLS["save"])
     assert script.read_text("utf-8") == original.replace("Ben", "Zoë")
-    assert [path.read_text("utf-8") for path in folder.glob("my_lab_backup_*")] == ["# my edit\n"]
+    assert [path.read_text("utf-8") for path in folder.glob("backups/*")] == ["# my edit\n"]
 
 
 @pytest.fixture(scope="module")

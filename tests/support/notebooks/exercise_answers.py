@@ -66,6 +66,6 @@ def variant(exercise, changes):
 
 def written(notebook, name):
     """Return the programs of this name that the notebook's cells write, in their order."""
-    head = re.compile(rf"%%(writefile|keep \w+) {re.escape(name)}\n")
+    head = re.compile(rf"%%keep \w+ {re.escape(name)}\n")
     cells = [cell.source for cell in nbformat.read(notebook, as_version=4).cells]
     return [source[match.end() :] for source in cells if (match := head.match(source))]
