@@ -126,7 +126,7 @@ def test_the_learners_own_files_stay_in_the_shops_folder(tmp_path):
     for name in ("web.py", "logo.png", "7.png", "books.db"):
         (folder / name).write_text(name)
     Shop(tmp_path).close()
-    kept = {file.name for file in folder.iterdir() if file.read_bytes() == file.name.encode()}
+    kept = {file.name for file in folder.glob("*.*") if file.read_bytes() == file.name.encode()}
     assert kept == {"web.py", "logo.png"}
 
 
