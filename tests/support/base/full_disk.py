@@ -9,24 +9,32 @@ import pytest
 
 
 @contextlib.contextmanager
-def full_disk(folder, room=0):
-    """Let ``room`` files be written in the folder, and fail the rest. The block must run into that."""
-    original = Path.open
-    attempts = []
+def filling_disk(after_writes=0, folder=None):
+    """Yield the list of the files that couldn't be written. As on a real disk, those are left empty."""
+    real_open = Path.open
+    opened, refused = [], []
 
-    def open_unless_full(path, mode="r", *arguments, **options):
-        file = original(path, mode, *arguments, **options)
-        if mode[0] in "wa" and path.absolute().is_relative_to(folder):
-            attempts.append(path)
-            if len(attempts) > room:
-                file.close()  # by now, an old file has been emptied
+    def open_file(path, mode="r", *args, **kwargs):
+        file = real_open(path, mode, *args, **kwargs)
+        if "r" not in mode and (folder is None or path.absolute().is_relative_to(folder)):
+            opened.append(path)
+            if len(opened) > after_writes:
+                file.close()
+                refused.append(path)
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         return file
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Path, "open", open_unless_full)
+        patch.setattr(Path, "open", open_file)
+        yield refused
+
+
+@contextlib.contextmanager
+def full_disk(folder, room=0):
+    """Let ``room`` files be written in the folder, and fail the rest. The block must run into that."""
+    with filling_disk(room, folder) as refused:
         yield
-    assert len(attempts) > room
+    assert refused
 
 
 def contents_of(folder):
@@ -35,3 +43,8 @@ def contents_of(folder):
         path.relative_to(folder).as_posix(): path.read_bytes() if path.is_file() else None
         for path in folder.rglob("*")
     }
+
+
+def files_in(folder):
+    """Return the same without the folders."""
+    return {name: content for name, content in contents_of(folder).items() if content is not None}
