@@ -707,7 +707,7 @@ class Lab:
                 second.
             diagnose: Whether to warn about mistakes in a ``.py`` file that uses pika, such as a missing ack, and to
                 stop waiting for it once it's stuck. By default, this applies to ``worker.py``, ``producer.py`` and
-                programs written by ``%%keep``.
+                programs written by ``%%keep LESSON FILE``.
             tap: Pass False to connect the program directly to the broker, for example to measure its speed.
             timeout: How long to wait for the copies to subscribe, in seconds.
             parameters: Where to connect instead of a tap.

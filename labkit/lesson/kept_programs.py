@@ -17,7 +17,7 @@ from pathlib import Path
 
 from labkit.errors import UsageError
 from labkit.lab import open_labs
-from labkit.lesson.old_mails import remove_old_mails
+from labkit.lesson.leftover_emails import mention_leftover_emails
 from labkit.lesson.program_file import NO_LESSON, ProgramFile
 from labkit.lesson.program_file import digest as digest
 from labkit.programs.program_lookup import kept_names
@@ -125,4 +125,4 @@ def _save(file: ProgramFile, lesson: str, cell: str) -> None:
     begins_lesson = file.path not in _cells_run and (previous is None or previous.lesson != lesson)
     if changes_file and begins_lesson and lesson != NO_LESSON:
         for lab in open_labs.labs()[:1]:
-            remove_old_mails(lab.broker)
+            mention_leftover_emails(lab.broker)

@@ -154,7 +154,7 @@ def test_only_a_lessons_own_program_is_diagnosed_and_clears_the_terminals_queues
     cleared = []
     monkeypatch.setattr(kept_programs, "kept_names", set())
     monkeypatch.setattr(kept_programs.open_labs, "labs", lambda: [SimpleNamespace(broker="broker")])
-    monkeypatch.setattr(kept_programs, "remove_old_mails", cleared.append)
+    monkeypatch.setattr(kept_programs, "mention_leftover_emails", cleared.append)
     keep("as hangs.py", ORIGINAL)
     assert (kept_programs.kept_names, cleared) == (set(), [])
     keep("08 watch.py", ORIGINAL)

@@ -28,6 +28,7 @@ _DIGESTS = {
     ("05", "sweep-outcome"): ["e8b1e4d9efa5", "5218027da208", "77b4c893019c"],
     ("05", "third-outcome"): ["8ee0890c2585", "60fc0e0521ba", "f9ccdcea7669"],
     ("05", "where-outcome"): ["33deea3f4d9a", "bcc274491ab9", "1eee99916ee4"],
+    ("14", "reveal-night"): ["19ad552ef0a0"],
     ("lecture", "durability-outcome"): ["f0b5d3385f3c"],
     ("lecture", "fair-outcome"): ["b50e2c448a42"],
     ("lecture", "lost-outcome"): ["cffdee67caac"],

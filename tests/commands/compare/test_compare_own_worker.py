@@ -65,7 +65,7 @@ def test_each_strategy_runs_its_command_with_its_prefetch_count(broker):
     v2 = f"name=v2,prefetch=20,command={COMMAND.replace('worker.py', 'v2.py')}"
     race(*SHARED, "--strategy", "round-robin", "--strategy", v2, "--workload", "2 0.5", "--save", "saved")
     assert [result.done for result in Comparison.load("saved")] == [2, 2]
-    properties = ["content_type", "delivery_mode", "message_id"]
+    properties = ["app_id", "content_type", "delivery_mode", "message_id"]
     for program, prefetch in (("worker.py", "0"), ("v2.py", "20")):
         assert deliveries(program) == [
             [[prefetch, "compare"], "task 1 ..", properties],

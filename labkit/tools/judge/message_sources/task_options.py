@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from labkit.base import checks
+from labkit.base.user_files import check_destination
 from labkit.base.words import plural
 from labkit.errors import UsageError
 from labkit.tools.judge.judged_program.framework_command import HOOKED
@@ -15,7 +16,7 @@ from labkit.tools.judge.message_sources import app_tasks
 from labkit.tools.judge.message_sources.sender_tasks import record_sender
 from labkit.tools.judge.messages.sample_tasks import TaskSource
 from labkit.tools.judge.messages.task_call import TaskCall
-from labkit.tools.judge.messages.task_file import read_tasks, write_tasks
+from labkit.tools.judge.messages.task_file import SAVED_TASKS, read_tasks, write_tasks
 from labkit.tools.judge.messages.user_tasks import UserTask, UserTasks
 from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
 
@@ -49,6 +50,8 @@ class TaskOptions:
         self._failing_sender = _sender(options["failing_sender"], command.variables)
         self._file_tasks = read_tasks(_path("tasks", options["tasks"])) if "tasks" in given else []
         self._save_to = _path("save_tasks", options["save_tasks"]) if "save_tasks" in given else None
+        if self._save_to:
+            check_destination(self._save_to, SAVED_TASKS)
 
     def prepare(
         self, known: KnownQueue, new_queue: Callable[[], TrialQueue], on_progress: Callable[[str], object]

@@ -16,7 +16,9 @@ from typing import Any
 import pika
 
 from labkit.base.checks import is_number
+from labkit.base.file_owners import FileKind
 from labkit.base.log import ignoring
+from labkit.base.user_files import save_files
 from labkit.base.words import brief
 from labkit.errors import UsageError
 from labkit.tasks import JSON
@@ -40,6 +42,7 @@ EXAMPLE = (
     'Write one message per line, or describe each message in JSON: {"body": {"order": 7}, "properties": {"type":'
     ' "order"}, "seconds": 2}.'
 )
+SAVED_TASKS = FileKind("tasks", rb'\A\{"body(_base64)?": ".*", "properties": \{.*"delivery_mode": ')
 
 
 def read_tasks(path: str | Path) -> list[UserTask]:
@@ -158,11 +161,7 @@ def _binary_message(encoded: Any, where: str) -> UserTask:
 def write_tasks(path: str | Path, tasks: Sequence[UserTask]) -> None:
     """Save tasks in the format that ``read_tasks`` reads."""
     lines = [json.dumps(_description(task), ensure_ascii=False, default=str) + "\n" for task in tasks]
-    try:
-        Path(path).write_text("".join(lines), encoding="utf-8")
-    except OSError as error:
-        what = f"Can't write {str(path)!r}: {error.strerror}."
-        raise UsageError(what, do="Check the file's name and folder.", field="save_tasks") from error
+    save_files(path, SAVED_TASKS, lines)
 
 
 def _description(task: UserTask) -> dict[str, Any]:
