@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -18,6 +20,7 @@ from labkit.tools.judge.judged_program.framework_command import framework_of, wo
 from labkit.tools.judge.judged_program.program_arguments import WorkerCommand, program_name, split_command
 from labkit.tools.judge.judgement import Finding, Judgement
 from labkit.tools.judge.message_sources.task_options import TaskOptions
+from labkit.tools.judge.running.temporary_broker import temporary_broker
 from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
 from labkit.tools.judge.running.trial_runner import NotConsumingError, TrialRunner
 from labkit.tools.judge.trial_schedule import finding, run_trials
@@ -80,7 +83,8 @@ def judge(
         supervised: Restart the worker when it exits, as systemd and Kubernetes do.
         time_limit: The worker's own time limit per task, in seconds. The ``hang`` trial waits that long.
         allow: Trials that are known to fail, and shouldn't affect ``Judgement.passed``.
-        broker: The broker to use. The default is the lab's broker.
+        broker: The broker to use. The default is the lab's broker. It's never restarted or blocked: ``restart`` and
+            ``alarm`` run on a temporary broker of the same kind, or are skipped if it was specified by URL.
         on_progress: Called with a line of text when a trial finishes, and for other progress messages.
 
     Returns:
@@ -125,8 +129,19 @@ def judge(
     finally:
         known.delete_created(broker)
 
+    cleanup = contextlib.ExitStack()
+
+    @functools.cache
+    def spare_broker() -> Broker:
+        on_progress("Starting a temporary RabbitMQ, so that the lab's broker isn't disturbed…")
+        return cleanup.enter_context(temporary_broker(broker))
+
     def make_runner(name: str) -> TrialRunner:
-        own = TrialQueue(broker, name, queue, known)
+        if TRIALS[name].disturbs and broker.can_restart:
+            # What is known about one broker's queues says nothing about another's.
+            own = TrialQueue(spare_broker(), name, queue, KnownQueue(known.name, known.declared_by_program))
+        else:
+            own = TrialQueue(broker, name, queue, known)
         return TrialRunner(
             own,
             worker,
@@ -138,10 +153,14 @@ def judge(
 
     names, findings = list(dict.fromkeys(trials or DEFAULT_TRIALS)), dict[str, Finding]()
     interactive = in_notebook() or sys.stderr.isatty()  # the log of a build needs only the findings
-    with waiting(f"Judging {program}", shown=interactive) as progress:
+    with (
+        waiting(f"Judging {program}", shown=interactive) as progress,
+        cleanup,
+        contextlib.closing(run_trials(names, make_runner, cancelled)) as results,
+    ):
         progress(0, len(names))
         try:
-            for found in run_trials(names, make_runner, cancelled):
+            for found in results:
                 findings[found.name] = replace(found, allowed=is_allowed(found.name, allow))
                 on_progress(f"{found.verdict.value} {found.trial}")
                 progress(len(findings), len(names))

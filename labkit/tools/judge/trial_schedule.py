@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed, wait
 from dataclasses import replace
 from typing import NamedTuple
@@ -43,7 +43,7 @@ class TrialRecord(NamedTuple):
 
 def run_trials(
     names: Sequence[str], make_runner: MakeRunner, cancelled: threading.Event
-) -> Iterator[Finding]:
+) -> Generator[Finding, None, None]:
     """Run these trials, each with the runner that ``make_runner(name)`` returns, and yield the finding of each.
 
     The first one is always that of the timing, which decides what all others are worth. They begin when the program has

@@ -148,14 +148,6 @@ class TrialQueue:
         return 0
 
 
-def has_other_trials(broker: Broker) -> bool:
-    """Return True if a trial is running on the lab's own broker in any virtual host except the ``broker``'s."""
-    with management.of(broker) as api:
-        labs = virtual_host.of_labs(api, shared=False)
-    running = [name for name, is_open in labs.items() if is_open and name.startswith(f"lab-{VHOST_PREFIX}")]
-    return any(name != broker.vhost for name in running)
-
-
 def _open_vhost(broker: Broker, trial: str) -> virtual_host.SharedVirtualHost:
     """Return a virtual host for the trial. In a class, where there are only a few, it may have to wait for another."""
     deadline = time.perf_counter() + VHOST_TIMEOUT

@@ -17,7 +17,6 @@ from labkit.brokers.faults import LONGEST, can_alarm, memory_alarm
 from labkit.errors import ResourceAlarmError
 from labkit.tools.judge import failing_work
 from labkit.tools.judge.running.task_log import TriedTask
-from labkit.tools.judge.running.trial_queue import has_other_trials
 from labkit.tools.judge.running.trial_runner import (
     OTHER_QUEUE_DELAY,
     RETURN_TIMEOUT,
@@ -73,9 +72,6 @@ def _reason_to_skip(runner: TrialRunner) -> TrialResult | None:
         return left_out(
             what, "To run this trial on the lab's own broker, unset LABKIT_AMQP_URL and omit --url."
         )
-    if has_other_trials(broker):
-        what = "Another judge is using this broker, and a memory alarm would spoil its trials"
-        return left_out(what, "Run this trial again when the other judge has finished.")
     if runner.source.batch:
         return left_out(
             "The worker acknowledges in batches, and during an alarm the judge can't publish tasks to fill them"

@@ -19,9 +19,9 @@ from labkit.tools.judge.verdicts import TrialResult
 class Trial:
     """What is done to the program, as a ``title``, and the function that does it.
 
-    One that ``disturbs`` other programs on the same broker runs when the other trials are over. A ``slow`` one mostly
-    waits, so it starts first and runs alongside the others. An ``optional`` one is left out instead of "not shown":
-    missing evidence there must not break a build. One that is ``on_request`` runs only if the user names it.
+    One that ``disturbs`` the whole broker runs on a temporary one, when the other trials are over. A ``slow`` one
+    mostly waits, so it starts first and runs alongside the others. An ``optional`` one is left out instead of "not
+    shown": missing evidence there must not break a build. One that is ``on_request`` runs only if the user names it.
     """
 
     title: str

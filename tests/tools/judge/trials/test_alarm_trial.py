@@ -15,7 +15,6 @@ from labkit.errors import ResourceAlarmError
 from labkit.judge import TRIALS, Verdict, judge
 from labkit.tools.judge import failing_work
 from labkit.tools.judge.messages.sample_tasks import TaskSource
-from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
 from labkit.tools.judge.trials import alarm_trial
 from labkit.tools.judge.trials.catalog import DEFAULT_TRIALS
 
@@ -37,7 +36,6 @@ def no_alarm(monkeypatch):
 
 def finding_of(worker, broker):
     (finding,) = judge(worker, ["alarm"], broker=broker, on_progress=str).findings
-    broker.wait_ready()  # raises ResourceAlarmError if the alarm is still on
     return finding
 
 
@@ -64,30 +62,26 @@ def test_the_production_worker_waits_for_the_alarm_to_end(own_broker):
 
 
 @pytest.mark.timeout(300)
-def test_an_interrupted_trial_ends_its_alarm(own_broker, monkeypatch):
-    def interrupt(*_):
+def test_the_alarm_is_on_a_temporary_broker_which_an_interrupt_removes(own_broker, monkeypatch):
+    alarmed = []
+
+    def interrupt(runner, _):
+        alarmed.append(runner.queue.broker)
         with pytest.raises(ResourceAlarmError):
-            own_broker.wait_ready()
+            runner.queue.broker.wait_ready()
+        own_broker.wait_ready()
         raise KeyboardInterrupt
 
     monkeypatch.setattr(alarm_trial, "_will_not_publish", interrupt)
     with pytest.raises(KeyboardInterrupt):
         finding_of(ONLY_CONSUMES, own_broker)
-    own_broker.wait_ready()
+    (temporary,) = alarmed
+    assert not temporary.running() and not temporary.directory.exists()
 
 
 def test_a_broker_that_was_given_by_its_url_gets_no_alarm(broker, no_alarm):
     finding = finding_of(ONLY_CONSUMES, RemoteBroker(broker.amqp_url, broker.management_url))
     assert finding.verdict is Verdict.LEFT_OUT and broker.address() in finding.what, finding
-
-
-def test_a_broker_with_another_judges_trial_gets_no_alarm(own_broker, no_alarm):
-    other = TrialQueue(own_broker, "kill", None, KnownQueue())
-    try:
-        finding = finding_of(ONLY_CONSUMES, own_broker)
-    finally:
-        other.close([])
-    assert finding.verdict is Verdict.LEFT_OUT and "Another judge" in finding.what, finding
 
 
 def test_only_the_alarm_has_to_be_asked_for():
