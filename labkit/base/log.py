@@ -8,12 +8,12 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-import re
 from types import TracebackType
+
+from labkit.base.redaction import hide_url_passwords
 
 SWITCH = "LABKIT_DEBUG"  # the environment variable
 _FORMAT = "%(asctime)s %(name)s %(levelname)s [%(threadName)s] %(message)s"
-_PASSWORD_IN_URL = re.compile(r"(://[^/\s:@]*:)\S*@")
 
 logger = logging.getLogger("labkit")
 
@@ -34,7 +34,7 @@ class _PasswordHidingFormatter(logging.Formatter):
     """Hides the passwords in URLs, which other packages' exceptions may quote."""
 
     def format(self, record: logging.LogRecord) -> str:
-        return _PASSWORD_IN_URL.sub(r"\1***@", super().format(record))
+        return hide_url_passwords(super().format(record))
 
 
 def _print_debug_messages() -> None:

@@ -1,4 +1,4 @@
-"""Keep the end of what a program prints."""
+"""Keep the end of what a program prints, without its secrets."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ import sys
 import threading
 from typing import IO
 
+from labkit.base.redaction import Secrets
+
 MAX_OUTPUT = 16_384  # bytes that are kept of what a program printed last
 READ_SIZE = 65_536  # bytes: as much as a pipe holds
 
@@ -15,9 +17,10 @@ READ_SIZE = 65_536  # bytes: as much as a pipe holds
 class OutputReader(threading.Thread):
     """Empties an unbuffered pipe in the background, so that the program never blocks, and closes it at its end."""
 
-    def __init__(self, pipe: IO[bytes], program_name: str) -> None:
+    def __init__(self, pipe: IO[bytes], program_name: str, secrets: Secrets) -> None:
         super().__init__(name=f"output of {program_name}", daemon=True)
         self._pipe = pipe
+        self._secrets = secrets
         # The output and the number of line breaks before it. They are replaced together, so reading needs no lock.
         self._kept = (b"", 0)
         self._lock = threading.Lock()
@@ -61,6 +64,9 @@ class OutputReader(threading.Thread):
             chunk = b"" if self._pipe.closed else self._pipe.read(READ_SIZE)
             if chunk:  # None if the pipe is empty
                 output, dropped = self._kept
-                output += chunk
+                # A secret can arrive in two pieces, so the unfinished line is searched again.
+                lines, line_break, unfinished = output.rpartition(b"\n")
+                text = self._secrets.hide((unfinished + chunk).decode("utf-8", "surrogateescape"))
+                output = lines + line_break + text.encode("utf-8", "surrogateescape")
                 self._kept = (output[-MAX_OUTPUT:], dropped + output[:-MAX_OUTPUT].count(b"\n"))
         return chunk != b""

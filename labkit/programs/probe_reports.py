@@ -10,6 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from labkit.base.log import ignoring
+from labkit.base.redaction import Secrets
+
+MAX_ERROR_LENGTH = 120  # characters
 
 Report = Mapping[str, Any]
 
@@ -18,6 +21,7 @@ class ProbeReports:
     """The contents of one probe's file, as of the last ``read``.
 
     Attributes:
+        secrets: What is hidden in the reports. Whoever starts the program sets this to the program's.
         first: The first report of each kind.
         work: The reports about deliveries, oldest first. Whoever records them removes them.
         consumers: The tags of the consumers that the program has asked for, and that no tap has seen yet.
@@ -29,6 +33,7 @@ class ProbeReports:
 
     def __init__(self, file: Path) -> None:
         self.file = file
+        self.secrets = Secrets()
         self.first: dict[str, Report] = {}
         self.work: deque[Report] = deque()
         self.consumers: set[str] = set()
@@ -48,7 +53,11 @@ class ProbeReports:
                 file.seek(self._bytes_read)
                 for line in file.read().split(b"\n")[:-1]:
                     self._bytes_read += len(line) + 1
-                    self._add(json.loads(line))
+                    report = self.secrets.hide_in_report(json.loads(line))
+                    # Shortening it any earlier could leave half of a secret.
+                    if "error" in report:
+                        report["error"] = report["error"][:MAX_ERROR_LENGTH]
+                    self._add(report)
 
     def _size(self) -> int:
         with ignoring(OSError):

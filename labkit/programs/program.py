@@ -14,6 +14,7 @@ import psutil
 
 from labkit.base import checks, processes
 from labkit.base.log import ignoring
+from labkit.base.redaction import Secrets, hide_in_command
 from labkit.base.waiting import becomes_true, wait_until
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
 from labkit.programs import program_guard, program_lookup
@@ -45,7 +46,9 @@ class Program:
         Raises:
             ProgramError: The operating system couldn't start the command.
         """
-        self.name, self.command = name, list(command)
+        self.name = name
+        self.command = hide_in_command(command)
+        self.secrets = Secrets.of_program(command, environment)
         # Called with the program and a signal's name just before the lab sends that signal.
         self.on_signal: Callable[[Program, str], object] = lambda program, signal_name: None
         # Called with the program and "frozen" or "running" when the lab freezes or thaws it.
@@ -63,7 +66,7 @@ class Program:
         self._suspended: list[psutil.Process] = []  # by ``freeze``, on Windows
         self._guard = subprocess.Popen(
             # -I -S: it starts fast, and Python's settings in the environment are not for it.
-            [program_lookup.console_python(), "-I", "-S", program_guard.__file__, *self.command],
+            [program_lookup.console_python(), "-I", "-S", program_guard.__file__, *command],
             env=dict(environment),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -74,7 +77,7 @@ class Program:
         )
         assert self._guard.stdin and self._guard.stdout and self._guard.stderr
         self._commands, self._reports = self._guard.stdin, self._guard.stdout
-        self._reader = OutputReader(self._guard.stderr, name)
+        self._reader = OutputReader(self._guard.stderr, name, self.secrets)
         try:
             self._await_start()
         except BaseException:  # Ctrl-C: its traceback would keep the pipe open, and so the guard alive
@@ -149,7 +152,10 @@ class Program:
 
     @property
     def output(self) -> str:
-        """The last 16 kB of the program's output, with standard output and standard error combined."""
+        """The last 16 kB of the program's output, with standard output and standard error combined.
+
+        The secrets in its command and environment, and the password in any URL, are replaced with ``***``.
+        """
         if self._guard.poll() is not None:
             self._reader.join(OUTPUT_TIMEOUT)
         return self._reader.text()
@@ -199,6 +205,7 @@ class Program:
             return "\n" in self.output.partition(text.rstrip("\n"))[2] or self.exit_code is not None
 
         checks.seconds("timeout", timeout)
+        text = self.secrets.hide(text)  # as it is in the output
         what = f"{self.name} to print {text!r}"
         wait_until(printed, what, timeout, poll=SIGNAL_POLL_INTERVAL, advice=self._printed_last)
         # print() writes a line in several pieces, and the caller may be about to kill the program.

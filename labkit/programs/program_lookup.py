@@ -15,6 +15,7 @@ from pathlib import Path
 
 from labkit.base import checks
 from labkit.base.log import ignoring
+from labkit.base.redaction import Command
 from labkit.errors import UsageError
 
 WINDOWS = sys.platform == "win32"
@@ -36,7 +37,7 @@ def command_line(command: object, arguments: Sequence[object]) -> list[str]:
         if not command or not file.is_file():
             do = "Check the path. To run a command with arguments, pass a list such as ['node', 'worker.js']."
             raise UsageError(
-                f"There is no file named {str(command)!r} in {Path.cwd()}.", do=do, field="command"
+                f"There is no file named {Command(str(command))!r} in {Path.cwd()}.", do=do, field="command"
             )
         words: list[object] = [console_python(), file] if file.suffix == ".py" else [file.absolute()]
     elif isinstance(command, Sequence) and not isinstance(command, bytes) and command:
@@ -57,7 +58,7 @@ def command_line(command: object, arguments: Sequence[object]) -> list[str]:
             do = "Make it executable, or put its interpreter first, as in ['node', 'worker.js']."
             raise UsageError(what, do=do, field="command")
         do = "Check the spelling, and make sure that the command is installed and on your PATH."
-        raise UsageError(f"The command {found[0]!r} wasn't found.", do=do, field="command")
+        raise UsageError(f"The command {Command(found[0])!r} wasn't found.", do=do, field="command")
     return [executable, *found[1:]]
 
 

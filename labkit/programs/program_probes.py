@@ -96,6 +96,7 @@ class ProgramProbes:
         # The tap must not see the program subscribe before the recorder knows of it.
         with self._ledger.locked():
             program = Program(name, command, script.environment(environment))
+            script.reports.secrets = program.secrets
             if script.shows_work:
                 self.work.follow(program, script)
         self._scripts[program] = script

@@ -18,6 +18,7 @@ from support.commands.terminal import Program as Terminal
 from support.runner.threads import new_threads
 from support.waiting import PATIENCE, until
 
+from labkit.base.redaction import Secrets
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
 from labkit.programs import program_environment
 from labkit.programs.output_reader import MAX_OUTPUT, OutputReader
@@ -466,7 +467,7 @@ def test_an_interrupt_while_a_program_is_starting_ends_the_program(monkeypatch):
 def test_the_output_is_up_to_date_even_if_the_reading_thread_is_behind():
     read_end, write_end = os.pipe()
     with os.fdopen(read_end, "rb", buffering=0) as pipe:
-        reader = OutputReader(pipe, "Ada")
+        reader = OutputReader(pipe, "Ada", Secrets())
         assert reader.text() == ""
         os.write(write_end, b"sent 1\n")
         assert reader.text() == "sent 1\n"

@@ -9,7 +9,6 @@ from itertools import groupby
 from typing import Any
 
 from labkit.base.machine_load import LoadWatch
-from labkit.base.words import without_logins
 from labkit.clients.producer import Route
 from labkit.compare.fault_injection.lane_faults import LaneInjector
 from labkit.compare.preparation import timers
@@ -205,7 +204,7 @@ class Lane:
         """Record the user's command, and where the tap's view of it differs from the label or is incomplete."""
         command = self._pool.command
         attempts = run.ledger.spans()
-        run.about["command"] = without_logins(command)
+        run.about["command"] = str(command)
         self._caveats[:0] = mismatches(self.strategy, command, self._planned, run.ledger.routing.roster)
         self._caveats += early_acks(self.strategy, attempts, self._plan.tasks)
         if any(attempt.redelivered for attempt in attempts):

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from labkit.base.redaction import MASK, Command
 from labkit.base.words import listed, plural, prefetch_limit, split_words
 from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.strategies.support_table import SETTINGS
@@ -28,19 +29,23 @@ UNSEEN_STARTS = (
 
 def command_words(command: str, queue: str, prefetch: int | None = None) -> list[str]:
     """Return the words of the command. It's split first, so a value always stays within its argument."""
-    words = [
-        word.replace(PREFETCH, str(prefetch or 0)).replace(QUEUE, queue) for word in split_words(command)
-    ]
-    return words if QUEUE in command else [*words, queue]
+    typed = Command(command).typed
+    words = [word.replace(PREFETCH, str(prefetch or 0)).replace(QUEUE, queue) for word in split_words(typed)]
+    return words if QUEUE in typed else [*words, queue]
 
 
 def check_command(command: object, field: str = "command") -> None:
-    """Raise UsageError if the command is missing or malformed."""
+    """Raise UsageError if the command is missing or malformed, or if it was saved without its secrets."""
     if not isinstance(command, str):
         do = 'Use a string, such as "python worker.py".'
         raise UsageError(f"The command can't be {command!r}.", do=do, field=field)
+    command = Command(command)
+    if command.lacks_secret:
+        what = f"The lab doesn't save secrets, so this command has {MASK} in place of one: {command}"
+        do = f"Replace {MASK} with the real value, or let the worker read it from an environment variable."
+        raise UsageError(what, do=do, field=field)
     try:
-        words = split_words(command)
+        words = split_words(command.typed)
     except ValueError as error:
         raise UsageError("The command has an unclosed quotation mark.", field=field) from error
     if not words:

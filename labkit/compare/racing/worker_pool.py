@@ -6,6 +6,7 @@ import copy
 from collections.abc import Callable, Sequence
 from typing import Any, Literal, NamedTuple
 
+from labkit.base.redaction import Command
 from labkit.base.words import duration
 from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
@@ -55,7 +56,7 @@ class WorkerPool:
         self.kind = kind
         # The lab doesn't know how long a command takes for a task, so there is no ideal time to compare with.
         self.seconds_per_dot = 0.0 if kind == "command" else lab.seconds_per_dot
-        self.command = command
+        self.command = Command(command)
         self._on_ready = on_ready
 
     def in_lab(self, lab: Lab, command: str = "") -> WorkerPool:
@@ -64,7 +65,7 @@ class WorkerPool:
         pool.lab = lab
         if command:
             pool.kind = "command"
-            pool.command = command
+            pool.command = Command(command)
         return pool
 
     def queue(self, *arguments: Any, **settings: Any) -> str:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from labkit.base import checks
 from labkit.base.log import ignoring
-from labkit.base.words import without_logins
+from labkit.base.redaction import hide_url_passwords, is_secret_name
 
 if TYPE_CHECKING:
     from labkit.clients.worker_settings import TeamSettings
@@ -25,7 +25,6 @@ Settings = TypeVar("Settings", bound="TeamSettings")
 CREATION = "_labkit_creation"
 LIMITS_PREFETCH = "_labkit_limits_prefetch"  # set if ``settings_for`` is known to give a worker a limit
 SAVED_CALL = "__init__"
-SECRET = re.compile("password|secret|token|credential|api_?key", re.IGNORECASE)
 
 
 class Creation(NamedTuple):
@@ -65,8 +64,9 @@ def saved_call(strategy: TeamSettings) -> list[Any] | None:
     }
     call = [list(creation.arguments), keywords]
     with ignoring(TypeError, ValueError):
-        text = without_logins(json.dumps(call, allow_nan=False))
-        if json.loads(text) == call and not SECRET.search(f"{inspect.signature(type(strategy))}{text}"):
+        text = hide_url_passwords(json.dumps(call, allow_nan=False))
+        names_in_call = re.findall(r"[\w-]+", f"{inspect.signature(type(strategy))}{text}")
+        if json.loads(text) == call and not any(map(is_secret_name, names_in_call)):
             return call
     return None
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import Field, fields
 from typing import Any, ClassVar, Protocol
 
-from labkit.base.words import without_logins
+from labkit.base.redaction import Command, hide_url_passwords
 from labkit.compare.strategies.support_table import SETTINGS, YES
 
 POOL_CALLBACK = "submit_to_pool"
@@ -30,12 +30,12 @@ class ShownStrategy(Protocol):
 
 
 def literal(value: object) -> str:
-    """Return a value as Python code, with strings in double quotes."""
+    """Return a value as Python code, with strings in double quotes and ``***`` in place of secrets."""
     if isinstance(value, str):
-        return json.dumps(value, ensure_ascii=False)
+        return json.dumps(Command(value), ensure_ascii=False)
     if isinstance(value, Mapping):
         return "{" + ", ".join(f"{literal(key)}: {literal(item)}" for key, item in value.items()) + "}"
-    return repr(value)
+    return hide_url_passwords(repr(value))
 
 
 def declare(queue: str, queue_type: str, arguments: Mapping[str, Any] | str = "") -> str:
@@ -149,7 +149,7 @@ def program(strategy: ShownStrategy, producer: Sequence[str], worker: Sequence[s
     if strategy.concurrency > 1 and not shows_pool:
         omitted.insert(0, f"concurrency={strategy.concurrency}")
     if omitted:
-        lines += ["", "# Not shown: " + " ".join(without_logins(", ".join(omitted)).splitlines())]
+        lines += ["", "# Not shown: " + " ".join(", ".join(omitted).splitlines())]
     return "\n".join(lines) + "\n"
 
 

@@ -11,7 +11,8 @@ from random import Random
 from typing import Any, ClassVar, get_args
 
 from labkit.base import checks
-from labkit.base.words import plural, prefetch_limit, without_logins
+from labkit.base.redaction import Command
+from labkit.base.words import plural, prefetch_limit
 from labkit.clients.worker_settings import TeamSettings, boolean, setting
 from labkit.compare.strategies import parameters, pika_lines, typed_settings
 from labkit.compare.strategies.layout import (
@@ -59,7 +60,7 @@ def built_in_class(strategy: Strategy) -> type[Strategy]:
 def _command(what: str, value: Any) -> str:
     if not isinstance(value, str):
         raise checks.refused(what, value, 'Use a string, such as "python worker.py {prefetch} {queue}".')
-    return value.strip()
+    return Command(Command(value).typed.strip())
 
 
 def _label_part(name: str, value: object) -> str:
@@ -110,7 +111,8 @@ class Strategy(TeamSettings):
             ``"api"`` is the management API's count of ready and unacknowledged messages.
         refresh: How many seconds the producer keeps using the same loads. By default, it always uses the latest.
         command: The command that starts one of this strategy's workers, such as ``"python v2.py {prefetch} {queue}"``.
-            It takes precedence over the comparison's ``worker_kind`` and ``command``.
+            It takes precedence over the comparison's ``worker_kind`` and ``command``. When you read it back, it has
+            ``***`` in place of any secrets.
 
     Raises:
         UsageError: A setting is invalid or misspelled.
@@ -376,7 +378,7 @@ class Strategy(TeamSettings):
         elif self.workers:
             parts.append(plural(self.workers, "worker"))
         if self.command:
-            words = without_logins(self.command).split()
+            words = self.command.split()
             parts.append(" ".join(word for word in words if word not in ("{prefetch}", "{queue}")))
         return parts
 
@@ -519,7 +521,7 @@ class Strategy(TeamSettings):
         """Return the strategy as plain data that can be saved as JSON and read back with ``from_settings``."""
         settings = asdict(self)
         if command := settings.pop("command"):
-            settings["command"] = without_logins(command)
+            settings["command"] = str(command)
         if type(self) is Strategy:
             return settings
         if parameters.CREATION in vars(self):

@@ -39,7 +39,7 @@ class LabObserver:
         self.ledger = self._experiment.ledger
         self._seen = observations_of(self.ledger)
         self._seen.seconds_per_dot = lab.seconds_per_dot
-        self.output = ProgramOutput([lab.broker.password, lab.broker.management_credentials[1]])
+        self.output = ProgramOutput()
         self.answers = 0  # how often the broker has told it something
         self._tasks_read = 0
         self._queues_asked = 0

@@ -1,4 +1,4 @@
-"""Prepare what the lab's programs print for the live picture: plain, short lines without the broker's password.
+"""Prepare what the lab's programs print for the live picture: plain, short lines.
 
 Only a live view has this output. It isn't attached to the ledger, so no saved or exported run can contain it.
 """
@@ -6,9 +6,8 @@ Only a live view has this output. It isn't attached to the ledger, so no saved o
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import TypedDict
-from urllib.parse import quote
 
 from labkit.base.words import plain
 from labkit.programs.program import Program
@@ -19,10 +18,7 @@ MAX_LINES = 200  # per program, in the final scene
 # Every other scene repeats only the latest lines, and the browser pieces them together.
 RECENT_LINES = 20
 RECENT_CHARACTERS = 3 * MAX_LINE_LENGTH
-MASK = "***"
-DEFAULT_PASSWORD = "guest"  # no secret, and also a username and an ordinary word
 ESCAPE_SEQUENCE = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\))")
-URL_PASSWORD = re.compile(r"(://[^\s:/]*:)[^\s/]+@")
 # A traceback's folders would crowd out its file names, and reveal the author's paths in a published lesson.
 TRACEBACK_FOLDER = re.compile(r'(?<=^  File ")[^"]*[/\\]')
 
@@ -37,12 +33,9 @@ class Printed(TypedDict):
 
 
 class ProgramOutput:
-    """The latest output of an experiment's programs, with these ``passwords`` masked."""
+    """The latest output of an experiment's programs."""
 
-    def __init__(self, passwords: Iterable[str]) -> None:
-        secrets = set(passwords) - {"", DEFAULT_PASSWORD}
-        secrets |= {quote(secret, safe="") for secret in secrets}
-        self._secrets = sorted(secrets, key=len, reverse=True)
+    def __init__(self) -> None:
         self._tails: dict[Program, tuple[int, str]] = {}
         self.hidden_programs = 0
 
@@ -71,9 +64,6 @@ class ProgramOutput:
     def _clean(self, line: str) -> str:
         # A progress bar overwrites its line after each carriage return.
         line = ESCAPE_SEQUENCE.sub("", line).rstrip("\r").rpartition("\r")[2]
-        for secret in self._secrets:
-            line = line.replace(secret, MASK)
-        line = URL_PASSWORD.sub(rf"\1{MASK}@", line)
         line = TRACEBACK_FOLDER.sub("…/", line)
         if len(line) > MAX_LINE_LENGTH:
             line = line[: MAX_LINE_LENGTH - 1] + "…"

@@ -42,7 +42,6 @@ WORK_VARIABLE = "LABKIT_PROBE_WORK"  # set if the lab wants reports about every 
 NOT_FOUND = 404
 MAX_REJECTION_REPORTS = 200
 MAX_REMEMBERED_ANSWERS = 1000
-MAX_ERROR_LENGTH = 120  # characters
 POSITION_INTERVAL = 1.0  # seconds between two looks at where the threads are
 SLOW_CALL = 0.09  # seconds, which is more than a callback needs to pass its message on
 THREAD_NAME = "labkit probe"
@@ -432,7 +431,7 @@ def _describe(error: BaseException) -> str:
     name = type(error).__name__
     last_lines = "".join(traceback.format_exception_only(error))
     message = last_lines.partition(f"{name}: ")[2].partition("\n")[0]
-    return f"{name}: {message}".removesuffix(": ")[:MAX_ERROR_LENGTH]
+    return f"{name}: {message}".removesuffix(": ")
 
 
 def _script_lines(frame: FrameType | None) -> list[int]:

@@ -14,10 +14,11 @@ PRINT_FILE = "import sys; sys.stdout.buffer.write(open(sys.argv[1], 'rb').read()
 
 def output_of(data, folder):
     (folder / "data").write_bytes(data)
-    program = Program("Ada", [sys.executable, "-c", PRINT_FILE, str(folder / "data")], os.environ)
+    environment = os.environ | {"AMQP_URL": "amqp://ada:s3%2Fcret@host"}
+    program = Program("Ada", [sys.executable, "-c", PRINT_FILE, str(folder / "data")], environment)
     program.wait(60)
     program._reader.join(60)
-    output = ProgramOutput(["s3/cret", "guest"])
+    output = ProgramOutput()
     assert output.read([program])
     assert not output.read([program])
     return output
@@ -30,7 +31,7 @@ def test_lines_are_plain_text_without_passwords(tmp_path):
         b"10%\r100%": "100%",
         b"\xff\x00": "\ufffd·",
         b"s3/cret s3%2Fcret": "*** ***",
-        b"amqp://guest:guest@host:5672/": "amqp://guest:***@host:5672/",
+        b"amqp://ben:other@host:5672/": "amqp://ben:***@host:5672/",
         b"x" * 195 + b"s3/cret": "x" * 195 + "***",
     }
     (printed,) = output_of(b"\n".join(expected), tmp_path).printed(final=True)

@@ -161,6 +161,19 @@ def test_a_program_that_ends_before_it_consumes_is_quoted_once(trials, broker):
     assert not found.passed
 
 
+def test_no_report_has_a_secret_that_the_worker_prints(own_user):
+    code = (
+        "import os, sys; sys.exit(' '.join([os.environ['AMQP_URL'], os.environ['DB_PASS'], *sys.argv[2:]]))"
+    )
+    command = [sys.executable, "-c", code, "--token", "hunter2"]
+    found = judge(
+        command, ["works"], arguments="", env={"DB_PASS": "hunter3"}, broker=own_user, on_progress=str
+    )
+    for report in (repr(found), json.dumps(found.as_json()), found.as_junit()):
+        assert ":***@" in report and "*** ***" in report
+        assert f":{own_user.password}@" not in report and "hunter" not in report
+
+
 @pytest.mark.parametrize("declares", [True, False])
 def test_a_program_may_have_a_fixed_queue(declares, broker, program):
     lines = f"""

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labkit.base.log import ignoring
+from labkit.base.redaction import Command, hide_in_command
 from labkit.base.words import split_words
 from labkit.errors import UsageError
 from labkit.programs import program_lookup
@@ -57,7 +58,8 @@ def program_name(command: str | Path | Sequence[object]) -> str:
     if isinstance(command, Path) or (isinstance(command, str) and Path(command).is_file()):
         return Path(command).name
     if not isinstance(command, str):
-        return name_of_command([str(word) for word in command])
+        return name_of_command(hide_in_command([str(word) for word in command]))
+    command = Command(command)
     try:
         return name_of_command(split_words(command))
     except ValueError:  # a quotation mark is open: the command is refused later
@@ -72,7 +74,7 @@ def split_command(command: object, arguments: str) -> list[str]:
     try:
         argument_words = split_words(arguments)
     except ValueError as error:
-        what = f"Can't parse the arguments {arguments!r}: {error}."
+        what = f"Can't parse the arguments {Command(arguments)!r}: {error}."
         raise UsageError(
             what, do="Make sure that every quotation mark is closed.", field="arguments"
         ) from error

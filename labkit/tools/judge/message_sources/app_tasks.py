@@ -54,7 +54,7 @@ class FirstRun:
 
         def matching() -> list[Report]:
             lines = self._report_file.read_text(encoding="utf-8").split("\n")[:-1]  # complete lines only
-            reports = [json.loads(line) for line in lines]
+            reports = [self.program.secrets.hide_in_report(json.loads(line)) for line in lines]
             for report in reports:
                 if "problem" in report:
                     raise UsageError(report["problem"], do=report["do"], field="command")
