@@ -1,5 +1,6 @@
 """The trial ``alarm``: whom it warns, and where it refuses to raise an alarm."""
 
+import contextlib
 import os
 import subprocess
 import sys
@@ -30,6 +31,13 @@ def own_broker(broker):
 
 
 @pytest.fixture
+def spare_broker(own_broker, monkeypatch):
+    """Let the tests' broker stand in for the temporary one, which saves a start."""
+    monkeypatch.setattr(sys.modules[judge.__module__], "temporary_broker", contextlib.nullcontext)
+    return own_broker
+
+
+@pytest.fixture
 def no_alarm(monkeypatch):
     monkeypatch.setattr(alarm_trial, "memory_alarm", lambda *_: pytest.fail("The judge raised an alarm."))
 
@@ -41,21 +49,21 @@ def finding_of(worker, broker):
 
 @pytest.mark.realtime
 @pytest.mark.timeout(300)
-def test_the_released_worker_is_warned_that_a_task_can_run_twice(own_broker, tmp_path, monkeypatch):
+def test_the_released_worker_is_warned_that_a_task_can_run_twice(spare_broker, tmp_path, monkeypatch):
     monkeypatch.setattr(
         alarm_trial, "BLOCKED_SECONDS", 50.0
     )  # for a busy machine; the worker gives up sooner
     worker = tmp_path / "worker.py"
     worker.write_text(released("f97ec51c", PRODUCTION_WORKER), encoding="utf-8")
-    finding = finding_of(worker, own_broker)
+    finding = finding_of(worker, spare_broker)
     assert finding.verdict is Verdict.WARNING, finding
     assert "old one was still open" in finding.what and "republished 1 task" in finding.what
 
 
 @pytest.mark.realtime
 @pytest.mark.timeout(300)
-def test_the_production_worker_waits_for_the_alarm_to_end(own_broker):
-    finding = finding_of(FILES / PRODUCTION_WORKER, own_broker)
+def test_the_production_worker_waits_for_the_alarm_to_end(spare_broker):
+    finding = finding_of(FILES / PRODUCTION_WORKER, spare_broker)
     assert finding.verdict is Verdict.PASSED and "weren't tested" not in finding.what, finding
     assert finding.evidence["acknowledged"] == finding.evidence["tasks"] == 5
     assert "redelivered" not in finding.evidence
