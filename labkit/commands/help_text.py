@@ -8,11 +8,11 @@ import re
 from collections.abc import Iterator
 from typing import Any, NoReturn
 
+from labkit.base.redaction import Command
 from labkit.base.typed_commands import lab_command
 
 # At the start of a usage line, or of an indented example in a description.
 _PROGRAM_NAME = re.compile(r"^( *)labkit\b", re.MULTILINE)
-_LOGIN = re.compile(r"(?<=://)\S*@")  # in a URL
 
 
 class Parser(argparse.ArgumentParser):
@@ -29,8 +29,8 @@ class Parser(argparse.ArgumentParser):
             return super().format_help(*args, **kwargs)
 
     def error(self, message: str) -> NoReturn:
-        """Print a usage error and exit. It may quote a misplaced URL, so leave out any password."""
-        super().error(_LOGIN.sub("", message))
+        """Print a usage error and exit. It may quote a misplaced URL or command, so hide any secrets."""
+        super().error(Command(message))
 
     @contextlib.contextmanager
     def _with_typed_command(self) -> Iterator[None]:

@@ -11,7 +11,7 @@ from pathlib import Path
 from labkit.base.paths import write_private
 from labkit.brokers import Broker
 from labkit.brokers.private_broker import PrivateBroker
-from labkit.lab import stale_resources
+from labkit.lab import delivery_limits, stale_resources
 from labkit.setup.find_programs import RabbitMQ
 
 FOLDER = "judge"  # in the lab's state folder
@@ -41,10 +41,8 @@ class _TemporaryNode(PrivateBroker):
 def temporary_broker(original: Broker) -> Iterator[Broker]:
     """Start an empty broker of the same kind as the lab's ``original`` one, and delete it after the block."""
     if not isinstance(original, PrivateBroker):
-        from labkit.lab.delivery_limits import _temporary_broker, short
-
-        version = (original.status().rabbitmq_version or "0").split(".")
-        with _temporary_broker(short([int(number) for number in version[:2]])) as container:
+        version = ".".join((original.status().rabbitmq_version or "").split(".")[:2])
+        with delivery_limits._temporary_broker(version) as container:
             yield container
         return
     homes = original.directory.parent / FOLDER
