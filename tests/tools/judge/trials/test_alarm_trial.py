@@ -1,5 +1,6 @@
 """The trial ``alarm``: whom it warns, and where it refuses to raise an alarm."""
 
+import contextlib
 import os
 import subprocess
 import sys
@@ -15,7 +16,6 @@ from labkit.errors import ResourceAlarmError
 from labkit.judge import TRIALS, Verdict, judge
 from labkit.tools.judge import failing_work
 from labkit.tools.judge.messages.sample_tasks import TaskSource
-from labkit.tools.judge.running.trial_queue import KnownQueue, TrialQueue
 from labkit.tools.judge.trials import alarm_trial
 from labkit.tools.judge.trials.catalog import DEFAULT_TRIALS
 
@@ -31,63 +31,65 @@ def own_broker(broker):
 
 
 @pytest.fixture
+def spare_broker(own_broker, monkeypatch):
+    """Let the tests' broker stand in for the temporary one, which saves a start."""
+    monkeypatch.setattr(sys.modules[judge.__module__], "temporary_broker", contextlib.nullcontext)
+    return own_broker
+
+
+@pytest.fixture
 def no_alarm(monkeypatch):
     monkeypatch.setattr(alarm_trial, "memory_alarm", lambda *_: pytest.fail("The judge raised an alarm."))
 
 
 def finding_of(worker, broker):
     (finding,) = judge(worker, ["alarm"], broker=broker, on_progress=str).findings
-    broker.wait_ready()  # raises ResourceAlarmError if the alarm is still on
     return finding
 
 
 @pytest.mark.realtime
 @pytest.mark.timeout(300)
-def test_the_released_worker_is_warned_that_a_task_can_run_twice(own_broker, tmp_path, monkeypatch):
+def test_the_released_worker_is_warned_that_a_task_can_run_twice(spare_broker, tmp_path, monkeypatch):
     monkeypatch.setattr(
         alarm_trial, "BLOCKED_SECONDS", 50.0
     )  # for a busy machine; the worker gives up sooner
     worker = tmp_path / "worker.py"
     worker.write_text(released("f97ec51c", PRODUCTION_WORKER), encoding="utf-8")
-    finding = finding_of(worker, own_broker)
+    finding = finding_of(worker, spare_broker)
     assert finding.verdict is Verdict.WARNING, finding
     assert "old one was still open" in finding.what and "republished 1 task" in finding.what
 
 
 @pytest.mark.realtime
 @pytest.mark.timeout(300)
-def test_the_production_worker_waits_for_the_alarm_to_end(own_broker):
-    finding = finding_of(FILES / PRODUCTION_WORKER, own_broker)
+def test_the_production_worker_waits_for_the_alarm_to_end(spare_broker):
+    finding = finding_of(FILES / PRODUCTION_WORKER, spare_broker)
     assert finding.verdict is Verdict.PASSED and "weren't tested" not in finding.what, finding
     assert finding.evidence["acknowledged"] == finding.evidence["tasks"] == 5
     assert "redelivered" not in finding.evidence
 
 
 @pytest.mark.timeout(300)
-def test_an_interrupted_trial_ends_its_alarm(own_broker, monkeypatch):
-    def interrupt(*_):
+def test_the_alarm_is_on_a_temporary_broker_which_an_interrupt_removes(own_broker, monkeypatch):
+    alarmed = []
+
+    def interrupt(runner, _):
+        alarmed.append(runner.queue.broker)
         with pytest.raises(ResourceAlarmError):
-            own_broker.wait_ready()
+            runner.queue.broker.wait_ready()
+        own_broker.wait_ready()
         raise KeyboardInterrupt
 
     monkeypatch.setattr(alarm_trial, "_will_not_publish", interrupt)
     with pytest.raises(KeyboardInterrupt):
         finding_of(ONLY_CONSUMES, own_broker)
-    own_broker.wait_ready()
+    (temporary,) = alarmed
+    assert not temporary.running() and not temporary.directory.exists()
 
 
 def test_a_broker_that_was_given_by_its_url_gets_no_alarm(broker, no_alarm):
     finding = finding_of(ONLY_CONSUMES, RemoteBroker(broker.amqp_url, broker.management_url))
     assert finding.verdict is Verdict.LEFT_OUT and broker.address() in finding.what, finding
-
-
-def test_a_broker_with_another_judges_trial_gets_no_alarm(own_broker, no_alarm):
-    other = TrialQueue(own_broker, "kill", None, KnownQueue())
-    try:
-        finding = finding_of(ONLY_CONSUMES, own_broker)
-    finally:
-        other.close()
-    assert finding.verdict is Verdict.LEFT_OUT and "Another judge" in finding.what, finding
 
 
 def test_only_the_alarm_has_to_be_asked_for():
