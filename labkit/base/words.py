@@ -84,11 +84,6 @@ def plain(text: str) -> str:
     return text.translate(_CONTROL_CHARACTERS)
 
 
-def without_logins(text: str) -> str:
-    """Return the text without the username and password of any URL in it."""
-    return re.sub(r"(?<=://)[^/\s]*@", "", text)
-
-
 def half_width(text: str) -> str:
     """Replace full-width digits, letters and punctuation with their ASCII forms."""
     return text if text.isascii() else text.translate(_FULL_WIDTH)

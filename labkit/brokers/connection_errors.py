@@ -19,7 +19,7 @@ from labkit import errors
 from labkit.base.ca_file import why_refused
 from labkit.base.checks import LONGEST_NAME
 from labkit.base.open_files import LIMIT_ADVICE
-from labkit.base.words import without_logins
+from labkit.base.redaction import Secrets
 from labkit.brokers.greeting import first_bytes
 from labkit.errors import BrokerDownError, BrokerError, LabError
 
@@ -255,11 +255,9 @@ def _not_listening(root: BaseException, parameters: pika.connection.Parameters) 
 def _original(root: BaseException, parameters: pika.connection.Parameters | None) -> str:
     """Return an error's name and text, without any credentials."""
     name = type(root).__name__
-    text = without_logins(str(root)).removeprefix(f"{name}: ")
     password = getattr(getattr(parameters, "credentials", None), "password", None)
-    if password and isinstance(password, str):
-        # pika quotes other errors by their repr, which for an encoding error includes the whole string.
-        text = text.replace(repr(password)[1:-1], "***").replace(password, "***")
+    secrets = Secrets([password] if isinstance(password, str) else [])
+    text = secrets.hide(str(root)).removeprefix(f"{name}: ")
     return f"{name}: {text.rstrip('.')}" if text else name
 
 

@@ -12,7 +12,7 @@ from urllib3.exceptions import NameResolutionError, NewConnectionError, ReadTime
 
 from labkit.base.ca_file import why_refused
 from labkit.base.log import ignoring
-from labkit.base.words import without_logins
+from labkit.base.redaction import hide_url_passwords
 from labkit.errors import AccessRefusedError, ManagementError
 from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient, Traffic
 
@@ -169,7 +169,7 @@ class ApiClient:
     def _unreachable(self, error: requests.RequestException, timeout: float) -> ManagementError:
         """Return the error for a request without an answer."""
         cause, kind = error.args[0] if error.args else error, ManagementError
-        original = f"{type(error).__name__}: {without_logins(str(error)).rstrip('.')}"
+        original = f"{type(error).__name__}: {hide_url_passwords(str(error)).rstrip('.')}"
         if isinstance(error, requests.Timeout) or isinstance(cause, ReadTimeoutError):
             kind = NotSentError if isinstance(error, requests.ConnectTimeout) else ManagementError
             what = f"The management API at {self.url} didn't respond within {timeout:g} seconds."

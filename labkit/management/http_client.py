@@ -16,7 +16,7 @@ from urllib3.util import Retry
 
 from labkit.base.ca_file import authority
 from labkit.base.log import ignoring, logger
-from labkit.base.words import without_logins
+from labkit.base.redaction import hide_url_passwords
 
 PUBLIC_AUTHORITIES = requests.utils.DEFAULT_CA_BUNDLE_PATH  # a file that comes with requests
 ANSWER_TIMEOUT = 5.0  # seconds
@@ -105,7 +105,7 @@ class HttpClient:
             target = urljoin(answer.url, answer.headers["Location"])
         elif answer.history and "Authorization" not in answer.request.headers:
             target = answer.url
-        self.redirected_to = without_logins(target.partition("?")[0].partition("/api/")[0])
+        self.redirected_to = hide_url_passwords(target.partition("?")[0].partition("/api/")[0])
         return answer.status_code, answer.content
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.base.log import ignoring, logger
+from labkit.base.redaction import Command
 from labkit.base.words import listed
 from labkit.compare import SCENARIOS, ComparisonPlan, Strategy
 from labkit.compare.strategies.layout import BrokerFeatures
@@ -92,7 +93,7 @@ class Form:
             "costs": settings.costs or EXAMPLE_COSTS,
             "seconds_per_dot": _text(settings.seconds_per_dot),
             "speeds": _speeds_text(settings.speeds),
-            "command": settings.command,
+            "command": _typed(settings.command),
             "latency": _text(settings.latency * ROUND_TRIP_MILLISECONDS),
         }
         self.faults = _fault_rows(settings)
@@ -240,10 +241,11 @@ class Form:
     def commands(self) -> list[str]:
         """Return every command that Run would start, even while another setting is invalid.
 
-        Invisible characters are spelled out, because a command may come from someone else's saved comparison.
+        Secrets are shown and invisible characters spelled out, because a command may come from someone else's
+        saved comparison.
         """
         shared = self.texts["command"] if self.worker_kind == "command" else ""
-        commands = [str(pick.latest().command or shared).strip() for pick in self.picks.picked]
+        commands = [_typed(pick.latest().command or shared).strip() for pick in self.picks.picked]
         return [text if text.isprintable() else repr(text) for text in dict.fromkeys(commands) if text]
 
     def _seconds_per_dot(self) -> float:
@@ -317,6 +319,10 @@ def _number(text: str) -> Any:
         with ignoring(ValueError):
             return number_type(text)
     return text.strip()
+
+
+def _typed(command: object) -> str:
+    return command.typed if isinstance(command, Command) else str(command)
 
 
 def _text(number: Any) -> str:

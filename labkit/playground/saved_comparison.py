@@ -10,7 +10,6 @@ from typing import NamedTuple
 from labkit.base import paths
 from labkit.base.log import ignoring
 from labkit.base.user_files import folder_to_read
-from labkit.base.words import without_logins
 from labkit.compare import Comparison, Result, Strategy, measure
 from labkit.compare.saving import save_with
 from labkit.errors import SavedRunError, UsageError
@@ -35,7 +34,7 @@ class SavedComparison(NamedTuple):
         if self.settings is not None:
             data = self.settings.to_dict() | {"happened": [vars(fault) for fault in self.happened]}
             extras[SETTINGS_FILE] = json.dumps(data, indent=1)
-            extras[PROGRAM_FILE] = without_logins(self.settings.code(self.happened))
+            extras[PROGRAM_FILE] = self.settings.code(self.happened)
         save_with(self.results, folder, extras)
         return folder
 

@@ -8,7 +8,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from labkit.base import checks
-from labkit.base.words import without_logins
+from labkit.base.redaction import Command
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.preparation.planning import MAX_LATENCY, checked_focus
 from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
@@ -101,6 +101,10 @@ class Settings:
     in_turn: bool = False
     simulated: bool = False
     focus: str = ""
+
+    def __post_init__(self) -> None:
+        if isinstance(self.command, str):  # ``plan`` refuses anything else
+            object.__setattr__(self, "command", Command(self.command))
 
     @classmethod
     def for_scenario(cls, name: Scenario | str, **changes: Any) -> Settings:
@@ -466,7 +470,6 @@ class Settings:
     def to_dict(self) -> dict[str, Any]:
         """Return the settings as a dict that can be saved as JSON."""
         saved = {SAVED_KEYS.get(name, name): value for name, value in asdict(self).items()}
-        saved["command"] = without_logins(self.command)
         # Without these keys, earlier releases can still open a saved race.
         for key in ("simulated", "focus"):
             if not saved[key]:

@@ -47,13 +47,15 @@ def test_an_answer_that_is_of_no_use_is_explained(answer, said):
         api.overview()
 
 
-def test_an_unrecognized_error_is_quoted_without_a_guess_or_a_login(monkeypatch):
+def test_an_unrecognized_error_is_quoted_without_a_guess_or_a_password(monkeypatch):
     def fail(*_, **__):
         raise requests.TooManyRedirects("Gave up on http://ada:secret@127.0.0.1/api")
 
     with Server(cut_off) as server, management_at(server) as api:
         monkeypatch.setattr(api._http, "fetch", fail)
-        with pytest.raises(ManagementError, match=r"TooManyRedirects: Gave up on http://127") as caught:
+        with pytest.raises(
+            ManagementError, match=r"TooManyRedirects: Gave up on http://ada:\*\*\*@127"
+        ) as caught:
             api.overview()
     assert not caught.value.do
 

@@ -15,6 +15,7 @@ from labkit.compare import Comparison, Strategy
 from labkit.playground import Playground, Settings
 from labkit.playground.chart_gallery import ChartGallery
 from labkit.playground.page import Page
+from labkit.playground.saved_comparison import read
 
 PYTHON = shlex.quote(sys.executable)
 COMMAND = f"{PYTHON} worker.py {{prefetch}} {{queue}}"
@@ -89,14 +90,19 @@ def test_commands_get_their_prefetch_counts_and_are_shown_but_not_run_when_opene
     assert take_markers() == ["v2.py-0", "worker.py-3"]
 
 
-def test_no_saved_file_has_the_login_from_a_commands_url(broker):
-    command = COMMAND.replace("worker.py", "-X database=postgres://app:hunter2@localhost/orders worker.py")
+def test_no_saved_file_has_a_commands_secret(broker):
+    command = COMMAND.replace(
+        "worker.py", "-X db=postgres://app:hunter2@localhost -X token=hunter2 worker.py"
+    )
     settings = replace(SETTINGS, command=command, strategies=(Strategy(), Strategy(command=command)))
     playground = Playground(settings, screen=Replay(), broker=broker)
     assert [result.done for result in playground.run()] == [2, 2]
     files = {file.name: file.read_bytes() for file in playground.save("saved").iterdir()}
     assert [name for name, content in files.items() if b"hunter2" in content] == []
-    assert files["program.py"].count(b"postgres://localhost/orders") == 2
+    assert files["program.py"].count(b"postgres://app:***@localhost -X token=***") == 2
+    reopened = read(Path("saved"))
+    assert [result.done for result in reopened.results] == [2, 2]
+    assert "***" in str(reopened.settings.problems())
 
 
 def test_a_command_stays_visible_text_while_another_setting_is_invalid(view):

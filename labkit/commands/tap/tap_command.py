@@ -32,11 +32,12 @@ from collections.abc import Mapping
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from labkit.base.log import ignoring, logger
 from labkit.base.paths import state_directory, state_path
 from labkit.base.progress import say, say_if_possible
+from labkit.base.redaction import MASK, hide_url_passwords
 from labkit.base.streams import input_lines
 from labkit.commands.shared import arguments
 from labkit.commands.shared.interrupts import deferred_interrupts
@@ -45,8 +46,6 @@ from labkit.setup import bootstrap
 from labkit.tasks.typed_durations import parse_duration
 
 if TYPE_CHECKING:
-    import pika
-
     from labkit.brokers import Broker
     from labkit.commands.tap.tap_table import TapTable
     from labkit.ledger import Ledger
@@ -54,7 +53,6 @@ if TYPE_CHECKING:
 
 RUNS = "runs"  # the folder in .labkit/
 REFRESH_INTERVAL = 0.25  # seconds
-HIDDEN_PASSWORD = "***"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -110,14 +108,15 @@ def run(args: argparse.Namespace) -> int:
     with tap:
         table = TapTable(tap)
         with ignoring(KeyboardInterrupt, OSError):  # OSError: the terminal was closed
-            say(f" [*] Watching programs that connect to {address(tap.parameters)} (press Ctrl-C to stop)")
-            if HIDDEN_PASSWORD in address(tap.parameters):
+            address = hide_url_passwords(str(tap.parameters))
+            say(f" [*] Watching programs that connect to {address} (press Ctrl-C to stop)")
+            if MASK in address:
                 where = (
                     f"the one in {broker.password_file}"
                     if broker.password_file
                     else "the one in LABKIT_AMQP_URL"
                 )
-                say(f"     Replace {HIDDEN_PASSWORD} with the password for {broker.address()} ({where})")
+                say(f"     Replace {MASK} with the password for {broker.address()} ({where})")
             lines = _read_typed_lines()
             while True:
                 _run_typed_commands(tap, lines, table)
@@ -129,17 +128,6 @@ def run(args: argparse.Namespace) -> int:
             with deferred_interrupts():
                 table.show()
     return _save(ledger, broker, path, tap.left_out)
-
-
-def address(parameters: pika.ConnectionParameters) -> str:
-    """Return the tap's address with the password hidden, unless it is guest's public one."""
-    from urllib.parse import quote
-
-    text = str(parameters)
-    login: Any = parameters.credentials
-    if (login.username, login.password) == ("guest", "guest"):
-        return text
-    return text.replace(f":{quote(login.password, safe='')}@", f":{HIDDEN_PASSWORD}@", 1)
 
 
 def _read_typed_lines() -> queue.SimpleQueue[str]:

@@ -14,7 +14,7 @@ from pathlib import Path
 import pika
 
 from labkit.base.waiting import POLL_INTERVAL, becomes_true
-from labkit.base.words import listed, without_logins
+from labkit.base.words import listed
 from labkit.errors import BrokerError, QueueMissingError, ResourceAlarmError
 from labkit.exercises.lesson_05a.failures import Failure
 from labkit.exercises.lesson_05a.specification import QUEUE, RETRY_WITHIN, Calculation, fresh_ranges
@@ -186,6 +186,7 @@ class Workbench:
             name, command, parameters=parameters, ownership=ownership, log=self.log, variables=variables
         )
         self.programs.append(program)
+        script.reports.secrets = program.secrets
         self._scripts[program] = script
         return program
 
@@ -217,11 +218,11 @@ class Workbench:
         traceback = last_traceback(program.output)
         diagnosis = self._scripts[program].diagnose()
         if traceback and program.ended:
-            return without_logins(with_advice(traceback))
+            return with_advice(traceback)
         if diagnosis:
-            return without_logins(f"{diagnosis.what}\n{diagnosis.do}")
+            return f"{diagnosis.what}\n{diagnosis.do}"
         if program.ended and program.output.strip():
-            return without_logins(program.last_lines(3))
+            return program.last_lines(3)
         return ""
 
     # --- waiting -----------------------------------------------------------------------------
