@@ -1,9 +1,12 @@
 # Runs the lab's broker in a container. You need Docker with Compose 2.23.1 or later.
 #
-#   docker compose up --wait            start it, at amqp://guest:guest@localhost and http://localhost:15672
+#   docker compose up --wait            start it, at localhost:5672 and http://localhost:15672
 #   docker compose stop                 stop it gracefully; its queues are kept
 #   docker compose kill                 kill it, to simulate a crash
 #   docker compose down --volumes       delete it, along with its messages
+#
+# The user guest gets a secret password when the lab first connects. `python3 -m labkit broker status` does that, and
+# shows which file the password is in.
 #
 # With several copies of the lab, add -p and this copy's project name, which `docker compose ls --all` lists.
 #
@@ -44,6 +47,18 @@ x-rabbitmq: &rabbitmq
 x-node: &node
   <<: *rabbitmq
   profiles: [cluster]
+  # Whoever knows the Erlang cookie controls the nodes, so it's random. Each node proposes one in the volume that they
+  # share, and ln succeeds only for the first.
+  entrypoint:
+    - bash
+    - -ec
+    - |
+      proposal=$$(mktemp /cookie/proposal.XXXXXX)
+      od -An -N16 -tx1 /dev/urandom | tr -d ' \n' > "$$proposal"
+      ln "$$proposal" /cookie/secret 2> /dev/null || test -s /cookie/secret
+      rm "$$proposal"
+      install -m 400 /cookie/secret /var/lib/rabbitmq/.erlang.cookie
+      exec docker-entrypoint.sh rabbitmq-server
   configs:
     - source: rabbitmq.conf
       target: /etc/rabbitmq/conf.d/90-lab.conf
@@ -57,10 +72,6 @@ x-node: &node
 x-unbound: &unbound
   # By default, each node binds its threads to specific cores, so the first core ends up doing most of the work.
   RABBITMQ_SCHEDULER_BIND_TYPE: u
-
-x-cookie: &cookie
-  <<: *unbound
-  RABBITMQ_ERLANG_COOKIE: ${LABKIT_COOKIE:-a-lab-of-this-machine}
 
 services:
   rabbitmq:
@@ -85,7 +96,7 @@ services:
     <<: *node
     hostname: rabbitmq-a
     environment:
-      <<: *cookie
+      <<: *unbound
       RABBITMQ_NODENAME: a@rabbitmq-a
     ports:
       - 127.0.0.1:${LABKIT_AMQP_PORT_A:-6172}:5672
@@ -93,11 +104,12 @@ services:
       - 127.0.0.1:${LABKIT_PROMETHEUS_PORT_A:-16192}:15692
     volumes:
       - data-a:/var/lib/rabbitmq
+      - cookie:/cookie
   rabbitmq-b:
     <<: *node
     hostname: rabbitmq-b
     environment:
-      <<: *cookie
+      <<: *unbound
       RABBITMQ_NODENAME: b@rabbitmq-b
     ports:
       - 127.0.0.1:${LABKIT_AMQP_PORT_B:-6173}:5672
@@ -105,11 +117,12 @@ services:
       - 127.0.0.1:${LABKIT_PROMETHEUS_PORT_B:-16193}:15692
     volumes:
       - data-b:/var/lib/rabbitmq
+      - cookie:/cookie
   rabbitmq-c:
     <<: *node
     hostname: rabbitmq-c
     environment:
-      <<: *cookie
+      <<: *unbound
       RABBITMQ_NODENAME: c@rabbitmq-c
     ports:
       - 127.0.0.1:${LABKIT_AMQP_PORT_C:-6174}:5672
@@ -117,12 +130,14 @@ services:
       - 127.0.0.1:${LABKIT_PROMETHEUS_PORT_C:-16194}:15692
     volumes:
       - data-c:/var/lib/rabbitmq
+      - cookie:/cookie
 
 volumes:
   data:
   data-a:
   data-b:
   data-c:
+  cookie:
 
 configs:
   rabbitmq.conf:

@@ -86,6 +86,8 @@ class Broker(ABC):
         can_restart: Whether the lab can stop and start this broker.
         certificates: The certificates for the TLS port, if the lab set up that port itself.
         password_file: The file that contains the password, if the password is secret.
+        was_moved: Whether the lab's folder was moved while the broker was running, so that :meth:`start` will
+            restart it.
         default_vhost: The virtual host in the broker's original URL, which :meth:`in_vhost` doesn't change.
     """
 
@@ -93,6 +95,7 @@ class Broker(ABC):
     can_restart: bool = True
     certificates: Certificates | None = None
     password_file: Path | None = None
+    was_moved: bool = False
     default_vhost = "/"
     _vhost: str | None = None  # another one: see ``in_vhost``
 

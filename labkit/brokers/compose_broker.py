@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from labkit.base.log import ignoring, logger
-from labkit.base.paths import FILES, state_directory
+from labkit.base.paths import FILES, state_directory, write_private
 from labkit.base.words import duration
 from labkit.brokers.broker import START_TIMEOUT, ProgressCallback
+from labkit.brokers.guest_password import GuestPassword
 from labkit.brokers.local_broker import LocalBroker
 from labkit.brokers.ports import CLUSTER, SINGLE_NODE, VARIABLES, ports_at, prefix, unclaimed, variable
 from labkit.brokers.state_file import StateFile
@@ -28,6 +29,9 @@ DEFAULT_IMAGE = "rabbitmq:4.3-management"
 DEFAULT_PROJECT = "rabbitmq-lab"  # Compose's name for what belongs together
 OLDEST_COMPOSE = (2, 23, 1)  # the first that accepts configuration files inline
 CONTAINER_PORTS = {"amqp": "5672/tcp", "management": "15672/tcp", "prometheus": "15692/tcp"}
+VOLUME = "/var/lib/rabbitmq"
+# Stores the secret from standard input in the container's volume, unless it has one, and prints the stored one.
+SHARE_SECRET = f'umask 077; file={VOLUME}/lab-password; test -s "$file" || cat > "$file"; cat "$file"'
 LOG_LINES = 40  # enough for the reason of a failed start
 PULL_TIMEOUT = 900.0  # seconds; the image is about 100 MB
 ESCAPE_SEQUENCE = re.compile(
@@ -63,6 +67,7 @@ class ComposeBroker(LocalBroker):
             name: port for name, port in usual.items() if name.rpartition(".")[2] in VARIABLES
         }
         file = self.directory / f"compose{self._suffix}"
+        self.login = GuestPassword(file)
         self._state = StateFile(
             file.with_suffix(".json"), lock=file.with_suffix(".lock"), ports=self._usual_ports
         )
@@ -135,6 +140,12 @@ class ComposeBroker(LocalBroker):
             self._compose("down", "--volumes", "--timeout", "0", timeout=timeout, survive_signals=True)
             self._state.update(started=False, restarting=None)
 
+    def update_password(self, timeout: float = START_TIMEOUT) -> None:
+        if not self._was_started:
+            with self._state.locked(timeout):
+                self._adopt_ports()
+        super().update_password(timeout)
+
     def ctl(self, *arguments: str, node: str | None = None, timeout: float = 60.0) -> str:
         service = self._services(self.select_nodes(node))[0]
         return self._compose("exec", "--no-TTY", service, "rabbitmqctl", *arguments, timeout=timeout)
@@ -187,14 +198,29 @@ class ComposeBroker(LocalBroker):
 
     def _take_over(self, timeout: float, on_progress: ProgressCallback) -> None:
         self.require_engine()
+        running = self._running()
+        if len(running) < len(self._names) and any(map(_has_fixed_cookie, running.values())):
+            on_progress("Restarting the whole cluster, so that all of its nodes get the same secret cookie.")
+            self._stop(self._names, timeout, on_progress, restarting=True)
+        self._adopt_ports()
+
+    def _adopt_ports(self) -> None:
+        """Record the ports of the running containers, which may have been started by hand."""
         published = {
             prefix(node) + name: int(bindings[0]["HostPort"])
             for node, container in self._running().items()
             for name, inside in CONTAINER_PORTS.items()
             if (bindings := container["NetworkSettings"]["Ports"][inside])
         }
-        if published:  # perhaps started by hand, on other ports
+        if published:
             self._state.update(project=self.project, ports=self._ports() | published, started=True)
+
+    def _set_password(self, node: str) -> None:
+        if self.login.is_secret:
+            # Several state folders can use one container, and would otherwise lock each other out.
+            command = ("exec", "--no-TTY", *self._services([node]), "sh", "-c", SHARE_SECRET)
+            write_private(self.login.file, self._compose(*command, stdin=self.login.password).strip())
+        super()._set_password(node)
 
     def _prepare_launch(self, on_progress: ProgressCallback) -> str:
         self.fetch_image(on_progress=on_progress)
@@ -242,7 +268,7 @@ class ComposeBroker(LocalBroker):
         return [f"rabbitmq-{node}" if self._suffix else "rabbitmq" for node in nodes]
 
     def _compose(
-        self, *arguments: str, timeout: float = ENGINE_TIMEOUT, survive_signals: bool = False
+        self, *arguments: str, timeout: float = ENGINE_TIMEOUT, stdin: str = "", survive_signals: bool = False
     ) -> str:
         """Run ``docker compose`` for this broker and return its output; see ``docker``."""
         return docker(
@@ -253,5 +279,11 @@ class ComposeBroker(LocalBroker):
             timeout=timeout,
             environment={variable(name): str(port) for name, port in self._ports().items()}
             | {"RABBITMQ_IMAGE": self.image},
+            stdin=stdin,
             survive_signals=survive_signals,
         )
+
+
+def _has_fixed_cookie(container: dict[str, Any]) -> bool:
+    """Return True for a cluster's container from release 0.10, which new containers can't join."""
+    return any(setting.startswith("RABBITMQ_ERLANG_COOKIE=") for setting in container["Config"]["Env"])

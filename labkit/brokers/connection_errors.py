@@ -19,12 +19,14 @@ from labkit import errors
 from labkit.base.ca_file import why_refused
 from labkit.base.checks import LONGEST_NAME
 from labkit.base.open_files import LIMIT_ADVICE
+from labkit.base.ports import LOOPBACK
 from labkit.base.words import without_logins
 from labkit.brokers.greeting import first_bytes
+from labkit.brokers.guest_password import USER, USUAL_PASSWORD
 from labkit.errors import BrokerDownError, BrokerError, LabError
+from labkit.setup.venv_hook import GUEST_ADVICE, LOGIN_REFUSED
 
 HTTP_REQUEST = b"HEAD / HTTP/1.0\r\n\r\n"
-LOGIN_REFUSED = "ACCESS_REFUSED - Login was refused"
 QUEUE_NAME = re.compile(r"queue '(.*)' in vhost '")
 # During the handshake, pika passes on the broker's reply only as a part of its own message.
 HANDSHAKE_REPLY = re.compile(r"""ConnectionClosedByBroker: \((\d+)\) (["'])(.*?)(?<!\\)\2""")
@@ -107,12 +109,7 @@ def _refused_connection(
         user = getattr(getattr(parameters, "credentials", None), "username", "")
         return errors.AccessRefusedError(
             f"The broker at {where} refused the login for user {user!r}.",
-            do="Check the username and password in LABKIT_AMQP_URL"
-            + (
-                " (by default, guest can only log in from the broker's own machine)."
-                if user == "guest"
-                else "."
-            ),
+            do=_how_to_log_in(parameters),
             **facts | {"reply_code": 403},
         )
     if (
@@ -122,6 +119,16 @@ def _refused_connection(
     ):
         return _refused_after_login(root, parameters)
     return None
+
+
+def _how_to_log_in(parameters: pika.connection.Parameters | None) -> str:
+    check = "Check the username and password in LABKIT_AMQP_URL"
+    login = getattr(parameters, "credentials", None)
+    if parameters is None or getattr(login, "username", "") != USER:
+        return f"{check}."
+    if parameters.host in ("localhost", LOOPBACK) and getattr(login, "password", "") == USUAL_PASSWORD:
+        return f"{check}. {GUEST_ADVICE}"
+    return f"{check} (by default, guest can only log in from the broker's own machine)."
 
 
 def _vhost_is_too_long(parameters: pika.connection.Parameters | None) -> bool:

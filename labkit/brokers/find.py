@@ -10,6 +10,7 @@ from labkit.base.paths import hub_user
 from labkit.brokers.broker import Broker, ProgressCallback
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.guest_password import secret_requested
+from labkit.brokers.local_broker import LocalBroker
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import (
@@ -17,6 +18,7 @@ from labkit.errors import (
     BrokerTooOldError,
     EngineError,
     ImageMissingError,
+    LabError,
     UsageError,
 )
 
@@ -45,6 +47,8 @@ def find(
     Unless ``LABKIT_BROKER`` names a kind, this is the first that applies: the broker in ``LABKIT_AMQP_URL``; the lab's
     running broker; its existing private node, if it has never used ``compose.yaml``; the container, if Docker is
     running; or a new private node. On a JupyterHub, the container is left out, because all users would share it.
+
+    If the lab's own broker is running without its secret password, as a new container is, it gets the password now.
 
     Args:
         nodes: 1 for the single node, or 3 for the cluster, which is a separate broker. The default is
@@ -82,20 +86,26 @@ def find(
         )
     if forced == "remote" or (not forced and os.environ.get("LABKIT_AMQP_URL", "").strip()):
         return _remote(nodes)
-    secret = secret_requested()
-    if secret and forced == "compose":
-        raise UsageError(
-            "LABKIT_PRIVATE requests a secret password, but the broker in compose.yaml doesn't support one.",
-            do="Unset LABKIT_BROKER to use a private node, or unset LABKIT_PRIVATE.",
-        )
+    secret_requested()  # refuses an invalid value
     cluster = (nodes or requested_nodes()) > 1
+    broker = _local(forced, root=root, cluster=cluster, fetch=fetch, on_progress=on_progress)
+    # A broker in trouble must still be found, so that it can be stopped. Starting it reports the error.
+    with ignoring(LabError):
+        if broker.uptime() is not None:
+            broker.update_password()
+    return broker
+
+
+def _local(
+    forced: str, *, root: Path | None, cluster: bool, fetch: bool, on_progress: ProgressCallback
+) -> LocalBroker:
     node, compose = PrivateBroker(root=root, cluster=cluster), ComposeBroker(root=root, cluster=cluster)
     if forced == "compose":
         compose.require_engine()
         return compose
     if node.in_use():
         return node
-    if forced == "node" or secret or hub_user():
+    if forced == "node" or hub_user():
         node.require_program()
         return node
     if compose.in_use():
@@ -115,7 +125,7 @@ def _remote(nodes: int | None) -> RemoteBroker:
 
 def _available(
     node: PrivateBroker, compose: ComposeBroker, *, fetch: bool, on_progress: ProgressCallback
-) -> Broker:
+) -> LocalBroker:
     """Return the broker of compose.yaml if Docker can run it, else the private node if RabbitMQ is installed.
 
     A private node that was used before Docker was there stays in use, because it has the messages.

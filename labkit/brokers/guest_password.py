@@ -1,4 +1,4 @@
-"""The password of a private broker's user ``guest``: "guest" as in every tutorial, or a secret one (LABKIT_PRIVATE)."""
+"""The password of the user ``guest`` on the lab's own brokers: a secret, unless ``LABKIT_PRIVATE`` is 0."""
 
 from __future__ import annotations
 
@@ -9,12 +9,13 @@ import os
 import secrets
 from pathlib import Path
 
-from labkit.base.paths import has_content, hub_user, write_private
+from labkit.base.paths import has_content, write_private
+from labkit.base.shared_files import read_shared
 from labkit.errors import UsageError
-from labkit.setup.node_version import has_data
 
 USER, USUAL_PASSWORD = "guest", "guest"
 VALUES = {"": None, "1": True, "true": True, "yes": True, "0": False, "false": False, "no": False}
+SECRET_BYTES = 16
 
 
 def secret_requested() -> bool | None:
@@ -30,41 +31,53 @@ def secret_requested() -> bool | None:
 
 
 class GuestPassword:
-    """The password for the broker whose files are in ``directory``."""
+    """The password for the broker whose files are in ``directory``.
+
+    The choice in ``LABKIT_PRIVATE`` is recorded, so that a terminal without the variable doesn't undo it.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.file = directory / "password"
+        self._opt_out = directory / "no-secret"
         self._definitions = directory / "definitions.json"
 
     @property
     def password(self) -> str:
-        """The present password."""
-        try:
-            return self.file.read_text(encoding="ascii")
-        except FileNotFoundError:
+        """The password that the lab logs in with."""
+        if self._opt_out.exists() or not has_content(self.file):
             return USUAL_PASSWORD
+        return read_shared(self.file)
 
     @property
     def is_secret(self) -> bool:
         """True if only this user can read the password."""
         return self.password != USUAL_PASSWORD
 
-    def is_as_requested(self) -> bool:
-        """Return True if the password is of the kind that ``LABKIT_PRIVATE`` asks for, or if that is unset."""
-        return secret_requested() in (None, self.is_secret)
+    def is_chosen(self) -> bool:
+        """Return True if ``choose`` has nothing to change."""
+        requested = secret_requested()
+        if self._opt_out.exists():
+            return not requested
+        return self.is_secret and requested is not False
+
+    def choose(self) -> None:
+        """Record the choice in ``LABKIT_PRIVATE``, and create a secret if one is missing. RabbitMQ isn't told."""
+        if self.is_chosen():
+            return
+        if secret_requested() is False:
+            write_private(self._opt_out, "")
+            return
+        self._opt_out.unlink(missing_ok=True)
+        if not self.is_secret:
+            write_private(self.file, secrets.token_hex(SECRET_BYTES))
 
     def configure(self) -> str:
-        """Choose the password for the next start; return the line of ``rabbitmq.conf`` that sets it, or "".
+        """Choose the password for the next boot, and return the line of ``rabbitmq.conf`` that sets it.
 
-        RabbitMQ reads the definitions before it accepts connections, and changes a user that exists. A broker that
-        always had the usual password needs no line. https://www.rabbitmq.com/docs/definitions#import-on-boot
+        RabbitMQ reads the definitions before it accepts connections, and changes a user that exists.
+        https://www.rabbitmq.com/docs/definitions#import-on-boot
         """
-        if not self.is_as_requested():
-            write_private(self.file, USUAL_PASSWORD if self.is_secret else secrets.token_urlsafe(24))
-        elif self._needs_new_secret():
-            write_private(self.file, secrets.token_urlsafe(24))
-        if not self.file.exists():
-            return ""
+        self.choose()
         rights = {"configure": ".*", "write": ".*", "read": ".*"}
         user = {"name": USER, "tags": "administrator", "password_hash": _hash(self.password)}
         content = {
@@ -75,11 +88,15 @@ class GuestPassword:
         write_private(self._definitions, json.dumps(content))
         return f"load_definitions = {self._definitions.name}\n"
 
-    def _needs_new_secret(self) -> bool:
-        """Return True if the password has been lost, or for a new broker on a JupyterHub, whose machine is shared."""
-        if self.file.exists():
-            return not has_content(self.file)
-        return bool(hub_user()) and secret_requested() is None and not has_data(self.file.parent)
+    def erlang_update(self) -> str:
+        """Return the Erlang expression that gives a running broker this password, and leaves its connections open.
+
+        It contains only a hash, because other users can read a command line.
+        """
+        return (
+            f'ok = rabbit_auth_backend_internal:change_password_hash(<<"{USER}">>,'
+            f' base64:decode("{_hash(self.password)}"), rabbit_password_hashing_sha256).'
+        )
 
 
 def _hash(password: str) -> str:

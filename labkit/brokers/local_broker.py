@@ -3,18 +3,31 @@
 from __future__ import annotations
 
 import random
+import sys
 import time
 from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
 from urllib.parse import quote
 
+from pika.exceptions import AMQPError
+
 from labkit.base.ca_file import trusting
+from labkit.base.log import ignoring
 from labkit.base.ports import LOOPBACK
 from labkit.base.words import duration, listed
+from labkit.brokers import connection
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback
+from labkit.brokers.guest_password import USER, GuestPassword
 from labkit.brokers.ports import VARIABLES, choose_ports, prefix, requested_ports, require_free
 from labkit.brokers.state_file import StateFile
-from labkit.errors import BrokerStartError, PortTakenError, ResourceAlarmError
+from labkit.errors import (
+    AccessRefusedError,
+    BrokerError,
+    BrokerStartError,
+    PortTakenError,
+    ResourceAlarmError,
+)
 
 START_ATTEMPTS = 5  # several labs that start at the same moment can choose the same ports
 PORTS_SKIPPED = 10  # at most, before the next attempt: the other labs look for free ports, too
@@ -36,7 +49,7 @@ class LocalBroker(Broker):
     _names: tuple[str, ...]  # of its nodes
     _state: StateFile
     _usual_ports: Mapping[str, int]
-    _login = "guest:guest"
+    login: GuestPassword
     _start_empty: str  # a sentence: how the user gets a broker without its old data
     _running_interval = 0.5  # seconds between looks whether a starting node still runs
 
@@ -45,16 +58,21 @@ class LocalBroker(Broker):
         return self._names
 
     @property
+    def password_file(self) -> Path | None:  # type: ignore[override]
+        return self.login.file if self.login.is_secret else None
+
+    @property
     def addresses(self) -> dict[str, Address]:
         ports, vhost, found = self._ports(), quote(self.vhost, safe=""), {}
+        login = f"{USER}:{self.login.password}"
         for node in self._names:
             amqp, management, prometheus = (ports[prefix(node) + name] for name in VARIABLES)
             amqps = None
             if self.certificates:
-                amqps = f"amqps://{self._login}@localhost:{ports[f'{prefix(node)}amqps']}/{vhost}"
+                amqps = f"amqps://{login}@localhost:{ports[f'{prefix(node)}amqps']}/{vhost}"
                 amqps = trusting(amqps, self.certificates.authority)
             found[node] = Address(
-                f"amqp://{self._login}@{LOOPBACK}:{amqp}/{vhost}",
+                f"amqp://{login}@{LOOPBACK}:{amqp}/{vhost}",
                 f"http://{LOOPBACK}:{management}",
                 f"http://{LOOPBACK}:{prometheus}",
                 amqps,
@@ -99,6 +117,21 @@ class LocalBroker(Broker):
                 self._end(running, timeout, gracefully=False)
                 on_progress(f"Killed {self._describe(running)} with SIGKILL.")
             self._note_end(nodes, restarting=restarting)
+
+    def update_password(self, timeout: float = START_TIMEOUT) -> None:
+        """Choose the password, and set it on the broker if that is up and has another one. Nothing is restarted.
+
+        Raises BrokerError if RabbitMQ doesn't accept the change, and WaitTimeoutError if another process is still
+        starting or stopping the broker after ``timeout`` seconds.
+        """
+        if self.login.is_chosen() and not any(map(self._refuses_login, self.up()[:1])):
+            return
+        with self._state.locked(timeout):
+            self.login.choose()
+            for node in self.up()[:1]:  # the nodes of a cluster share their users
+                if self._refuses_login(node):
+                    self._set_password(node)
+                    self._announce_password()
 
     def is_starting_or_stopping(self) -> bool:
         """Return True while any process is in the middle of starting, stopping or restarting this broker."""
@@ -145,9 +178,33 @@ class LocalBroker(Broker):
     def _output(self, node: str) -> str:
         """Return what a node has printed since it was launched."""
 
+    # ---- the password -------------------------------------------------------------------------
+
+    def _refuses_login(self, node: str) -> bool:
+        """Return True if this node, which is up, refuses the lab's password."""
+        parameters = self._node_parameters(node, "labkit", {"virtual_host": self.default_vhost})
+        # Any other problem is reported by whatever uses the broker next.
+        with ignoring(BrokerError, AMQPError):
+            try:
+                connection.connect(parameters).close()
+            except AccessRefusedError:
+                return True
+        return False
+
+    def _set_password(self, node: str) -> None:
+        self.ctl("eval", self.login.erlang_update(), node=node)
+
+    def _announce_password(self) -> None:
+        """Say that the password has changed. Any command may get here, so this stays out of its standard output."""
+        message = "The lab's broker now accepts the user guest with the password guest (LABKIT_PRIVATE=0)."
+        if self.password_file:
+            message = f"The lab's broker now has a secret password, which is in {self.password_file}."
+        print(message, file=sys.stderr)
+
     # ---- starting -----------------------------------------------------------------------------
 
     def _start(self, nodes: Sequence[str], timeout: float, on_progress: ProgressCallback) -> None:
+        self.login.choose()
         self._take_over(timeout, on_progress)
         self.resume(*nodes)
         if self._are_running(nodes) and self._wait_for_running(nodes, time.monotonic() + timeout):
@@ -236,7 +293,13 @@ class LocalBroker(Broker):
                     do="Run `python3 -m labkit broker kill` and try again. Startup is slower on a very busy machine.",
                 )
             time.sleep(0.1)
-        self.wait_ready(max(1.0, deadline - time.monotonic()), node=node)
+        try:
+            self.wait_ready(max(1.0, deadline - time.monotonic()), node=node)
+        except (
+            AccessRefusedError
+        ):  # a new container, or a node that is still running with an earlier password
+            self._set_password(node)
+            self.wait_ready(max(1.0, deadline - time.monotonic()), node=node)
         return True
 
     def _last_output(self, node: str) -> str:

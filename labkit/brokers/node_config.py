@@ -161,10 +161,10 @@ def write_files(
     for node in nodes:
         own = {name: ports[prefix(node) + name] for name in ("amqp", "amqps", "management", "prometheus")}
         conf = rabbitmq_conf(**own, cluster=nodes if len(nodes) > 1 else ())
-        (directory / f"{prefix(node)}rabbitmq.conf").write_text(conf + password, encoding="utf-8")
-    (directory / "advanced.config").write_text(advanced_config(permit_transient=permit), encoding="utf-8")
-    (directory / "enabled_plugins").write_text(enabled_plugins(program), encoding="utf-8")
-    (directory / "home" / ".erlang").write_text(DOT_ERLANG, encoding="utf-8")
+        write_private(directory / f"{prefix(node)}rabbitmq.conf", conf + password)
+    write_private(directory / "advanced.config", advanced_config(permit_transient=permit))
+    write_private(directory / "enabled_plugins", enabled_plugins(program))
+    write_private(directory / "home" / ".erlang", DOT_ERLANG)
     cookie = directory / "home" / ".erlang.cookie"
     if not has_content(cookie):  # nodes that boot at the same time would each make another one
         write_private(cookie, secrets.token_hex(16))

@@ -24,13 +24,13 @@ from labkit.base.ports import port_free
 from labkit.brokers import first_boot, node_config
 from labkit.brokers.broker import START_TIMEOUT, ProgressCallback
 from labkit.brokers.certificates import Certificates
-from labkit.brokers.guest_password import USER, GuestPassword
+from labkit.brokers.guest_password import GuestPassword
 from labkit.brokers.local_broker import LocalBroker
 from labkit.brokers.node_control import NodeControl
 from labkit.brokers.ports import CLUSTER as CLUSTER
 from labkit.brokers.ports import FIRST_PORTS, SINGLE_NODE, ports_at, prefix
 from labkit.brokers.state_file import StateFile
-from labkit.errors import BrokerError, UsageError
+from labkit.errors import BrokerError, ResourceAlarmError, UsageError
 from labkit.setup import node_version
 from labkit.setup.ascii_path import plain_path, remove_link
 from labkit.setup.find_programs import RabbitMQ, find_rabbitmq
@@ -38,6 +38,7 @@ from labkit.setup.find_programs import RabbitMQ, find_rabbitmq
 PORTS_RELEASED = 5.0  # seconds until the ports of an ended process are free again
 EPMD_TIMEOUT = 5.0  # seconds until epmd has opened its port, and until it, or a leftover node, has ended
 ERL_CALL_TIMEOUT = 5.0  # seconds for a call that takes milliseconds
+MIN_FREE_BYTES = node_config.DISK_FREE_LIMIT  # with less, RabbitMQ wouldn't accept any messages
 ERLANG_PROCESSES = ("epmd", "beam", "erl.exe")  # how their names start
 MNESIA_QUEUES = "rabbit_durable_queue.DCD"  # the file of Mnesia's table of queues
 
@@ -63,23 +64,18 @@ class PrivateBroker(LocalBroker):
         self.certificates: Certificates = Certificates(self.directory)
 
     @property
-    def _login(self) -> str:  # type: ignore[override]
-        return f"{USER}:{self.login.password}"
-
-    @property
-    def password_file(self) -> Path | None:  # type: ignore[override]
-        return self.login.file if self.login.is_secret else None
+    def was_moved(self) -> bool:  # type: ignore[override]
+        return self._state.moved_from is not None and bool(self._running())
 
     def require_program(self) -> RabbitMQ:
         """Return the RabbitMQ that can read its data. Raises BrokerNotInstalledError or BrokerTooOldError."""
         return find_rabbitmq(self.directory)
 
     def is_up(self, node: str) -> bool:
-        """Return True if the node's own process answers, is not frozen, and its files were not moved."""
+        """Return True if the node's own process answers, and is not frozen."""
         process, port = self._running(node).get(node), self._ports()[f"{prefix(node)}amqp"]
         return (
             process is not None
-            and not self._state.moved_from
             and not processes.frozen(process)
             and processes.listens(process, port)
             and super().is_up(node)
@@ -131,15 +127,27 @@ class PrivateBroker(LocalBroker):
             )
             self._stop(self._names, timeout, on_progress, restarting=True)
             remove_link(before)
-        if self._running() and not self.login.is_as_requested():
-            on_progress("Restarting RabbitMQ to update its password to match the LABKIT_PRIVATE setting.")
-            self._stop(self._names, timeout, on_progress, restarting=True)
+
+    def _set_password(self, node: str) -> None:
+        self.login.configure()  # a node rereads the definitions when it restarts itself after a partition
+        super()._set_password(node)
 
     def _prepare_launch(self, on_progress: ProgressCallback) -> str:
         program = self.require_program()
         self._end_leftovers(keep=[self._epmd(), *self._running().values()])
+        self._require_disk_space()
         what = "a private node" if len(self._names) == 1 else "a private cluster"
         return f"RabbitMQ {program.version_text} as {what}"
+
+    def _require_disk_space(self) -> None:
+        """Raise ResourceAlarmError if the disk is full, before RabbitMQ's boot begins to rewrite its files."""
+        free = shutil.disk_usage(self.directory).free
+        if free < MIN_FREE_BYTES:
+            raise ResourceAlarmError(
+                f"RabbitMQ can't start, because the disk that holds {self.directory} has only"
+                f" {free // 10**6} MB free.",
+                do=f"Free up more than {MIN_FREE_BYTES // 10**6} MB, and then start the broker again.",
+            )
 
     def _claim(self, ports: dict[str, int], new: dict[str, int]) -> bool:
         """Reserve the ports by running epmd on its own one."""

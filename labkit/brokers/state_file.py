@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import json
-import os
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -12,9 +12,11 @@ from typing import Any
 import filelock
 
 from labkit.base.log import logger
-from labkit.base.paths import not_writable
-from labkit.base.shared_files import read_shared, replace_file
+from labkit.base.paths import not_writable, write_private
+from labkit.base.shared_files import read_shared
 from labkit.errors import WaitTimeoutError
+
+DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
 
 
 class StateFile:
@@ -52,10 +54,8 @@ class StateFile:
         """Write a new state in one step, so that a reader sees the old or the new one."""
         directory = self.path.parent
         directory.mkdir(parents=True, exist_ok=True)
-        draft = self.path.with_name(f"{self.path.name}.{os.getpid()}")
         owner = {"directory": str(directory), "identity": _identity(directory)}
-        draft.write_text(json.dumps({**state, **owner}, indent=1), encoding="utf-8")
-        replace_file(draft, self.path)
+        write_private(self.path, json.dumps({**state, **owner}, indent=1))
 
     @property
     def ports(self) -> dict[str, int] | None:
@@ -88,7 +88,7 @@ class StateFile:
         """Hold the lock, which the system releases if this process dies.
 
         Raises WaitTimeoutError if another process holds it for more than ``timeout`` seconds, SetupError if the
-        directory cannot be written.
+        directory cannot be written or the block runs into a full disk.
         """
         try:
             self._lock.parent.mkdir(parents=True, exist_ok=True)
@@ -104,6 +104,10 @@ class StateFile:
             raise not_writable(self._lock.parent, error) from error
         try:
             yield
+        except OSError as error:
+            if error.errno in DISK_FULL:
+                raise not_writable(self._lock.parent, error) from error
+            raise
         finally:
             lock.release()
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any
+from urllib.parse import urlsplit
 
 import requests
 from requests.exceptions import InvalidSchema, InvalidURL, MissingSchema
@@ -12,6 +13,7 @@ from urllib3.exceptions import NameResolutionError, NewConnectionError, ReadTime
 
 from labkit.base.ca_file import why_refused
 from labkit.base.log import ignoring
+from labkit.base.ports import LOOPBACK
 from labkit.base.words import without_logins
 from labkit.errors import AccessRefusedError, ManagementError
 from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient, Traffic
@@ -143,9 +145,13 @@ class ApiClient:
                 status=status,
             )
         if status == 401:
+            do = "Check the username and password. The user also needs the 'management' or 'monitoring' tag."
+            is_local = urlsplit(self.url).hostname in ("localhost", LOOPBACK)
+            if is_local and self.username == self._password == "guest":
+                do += " The lab's own broker has a secret password: leave out its URL, and the lab logs in for you."
             raise AccessRefusedError(
                 f"The management API denied access to user {self.username} ({reason or 'no reason given'}).",
-                do="Check the username and password. The user also needs the 'management' or 'monitoring' tag.",
+                do=do,
                 address=self.url,
                 reply_code=status,
                 reply_text=reason,

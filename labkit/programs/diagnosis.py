@@ -23,6 +23,7 @@ from labkit.programs.mismatched_declaration import mismatch_advice
 from labkit.programs.probe import sitecustomize
 from labkit.programs.probe_reports import ProbeReports, Report
 from labkit.programs.tracebacks import Traceback, last_traceback
+from labkit.setup.venv_hook import login_advice
 
 SYNTAX_ERRORS = ("SyntaxError", "IndentationError", "TabError")
 _MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")
@@ -261,7 +262,7 @@ class ProbedScript:
 
 def with_advice(traceback: Traceback) -> str:
     """Return a traceback's text, followed by the fix if the lab knows it."""
-    advice = blocking_advice(traceback.text)
+    advice = blocking_advice(traceback.text) or login_advice(traceback.text)
     if "prefetch_size!=0" in traceback.text:
         advice = (
             "The first argument of basic_qos is prefetch_size, a limit in bytes that RabbitMQ doesn't support."

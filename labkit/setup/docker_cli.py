@@ -26,6 +26,7 @@ def docker(
     *arguments: str,
     timeout: float = ENGINE_TIMEOUT,
     environment: dict[str, str] | None = None,
+    stdin: str = "",
     survive_signals: bool = False,
 ) -> str:
     """Run ``docker`` and return its output. Raises EngineError with Docker's own message as its cause.
@@ -44,7 +45,7 @@ def docker(
             done = subprocess.run(
                 [program, *arguments],
                 env=os.environ | (environment or {}),
-                stdin=subprocess.DEVNULL,
+                input=stdin.encode(),
                 stdout=output,
                 stderr=errors,
                 timeout=timeout,

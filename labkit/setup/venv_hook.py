@@ -8,13 +8,22 @@ what Python has already loaded, and never ``labkit``, which a program may want f
 
 The lookup covers all of ``VARIABLES``, and works only when a Python program reads the variable by name. A program
 that only tests for it, or copies the whole environment, needs ``labkit shell``.
+
+A program that ignores ``AMQP_URL`` usually logs in as guest. If it crashes because that's refused, it gets advice.
 """
 
+import atexit
 import os
 import sys
 
 VARIABLES = ("AMQP_URL", "MANAGEMENT_URL", "PROMETHEUS_URL")
 LOOKUP_MODULE = "labkit.commands.broker.broker_variables"
+LOGIN_REFUSED = "ACCESS_REFUSED - Login was refused"  # RabbitMQ's words, which clients quote
+GUEST_ADVICE = (
+    "The lab's own broker has a secret password, so it refuses guest:guest, which most clients use by default."
+    " Connect to the URL in AMQP_URL, or allow guest:guest by setting LABKIT_PRIVATE=0 and running"
+    " `python3 -m labkit broker start`."
+)
 
 
 class NoBrokerError(KeyError):
@@ -50,8 +59,19 @@ class LabEnviron(os._Environ[str]):
 
 def install() -> None:
     """Add the defaults to ``os.environ``, unless the user has chosen a broker."""
+    atexit.register(_explain_crash)
     if "AMQP_URL" not in os.environ:
         os.environ.__class__ = LabEnviron
+
+
+def login_advice(text: str) -> str:
+    """Return advice if this error message or output says that RabbitMQ refused a login; otherwise ""."""
+    return GUEST_ADVICE if LOGIN_REFUSED in text else ""
+
+
+def _explain_crash() -> None:
+    if advice := login_advice(repr(getattr(sys, "last_value", None))):
+        print(advice, file=sys.stderr)
 
 
 def _look_up(key: str) -> dict[str, str]:

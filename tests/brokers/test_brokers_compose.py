@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pika
 import psutil
 import pytest
+import yaml
 from support.waiting import until
 
 from labkit import brokers
@@ -18,7 +19,7 @@ from labkit.base.paths import ROOT
 from labkit.brokers import compose_broker, node_config
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.connection import explain
-from labkit.errors import EngineError, FeatureRefusedError, ImageMissingError
+from labkit.errors import AccessRefusedError, EngineError, FeatureRefusedError, ImageMissingError
 
 IMAGES = ("rabbitmq:4.3-management", "rabbitmq:4.0-management", "rabbitmq:3.10-management")
 
@@ -81,6 +82,35 @@ def test_it_listens_on_loopback_only_and_has_a_status(broker, image):
     outside = [port for port in published.stdout.split(", ") if "->" in port]
     assert len(outside) == 3
     assert all(port.startswith("127.0.0.1:") for port in outside)
+
+
+@pytest.mark.compose
+def test_it_refuses_the_default_password(broker):
+    with pytest.raises(AccessRefusedError):
+        brokers.connect(broker.parameters("test", credentials=pika.PlainCredentials("guest", "guest")))
+
+
+@pytest.mark.skipif(os.name == "nt", reason="The containers' script needs bash.")
+def test_the_nodes_of_a_cluster_agree_on_a_random_cookie_and_keep_it(tmp_path):
+    services = yaml.safe_load((ROOT / "compose.yaml").read_text(encoding="utf-8"))["services"]
+
+    def boot(cluster, node):
+        """Run a container's entrypoint with folders for its volumes, and return the cookie that RabbitMQ would get."""
+        service = services[f"rabbitmq-{node}"]
+        assert not any("COOKIE" in name for name in service["environment"])
+        *shell, script = service["entrypoint"]
+        script = script.replace("$$", "$").replace("exec docker-entrypoint.sh", ":")
+        for mount in service["volumes"]:
+            name, inside = mount.split(":")
+            (tmp_path / cluster / name).mkdir(parents=True, exist_ok=True)
+            script = script.replace(f"{inside}/", f"{name}/")
+        subprocess.run([*shell, script], cwd=tmp_path / cluster, check=True)
+        return (tmp_path / cluster / f"data-{node}" / ".erlang.cookie").read_text()
+
+    with ThreadPoolExecutor() as pool:
+        (cookie,) = set(pool.map(lambda node: boot("one", node), "abc"))
+    assert len(cookie) == 32
+    assert boot("one", "b") == cookie != boot("another", "b")
 
 
 @pytest.mark.compose

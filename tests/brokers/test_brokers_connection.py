@@ -31,6 +31,7 @@ from labkit.errors import (
     VirtualHostError,
 )
 from labkit.lab import survival
+from labkit.management import Management
 
 HANDSHAKE = 6.0  # seconds for pika
 SILENT_HANDSHAKE = 0.5  # the same for a server that never answers
@@ -46,7 +47,8 @@ def refused(url, error, handshake=HANDSHAKE):
     return caught.value
 
 
-def url_of(broker, *, user="guest:guest", vhost="%2F"):
+def url_of(broker, *, user=None, vhost="%2F"):
+    user = user or f"{broker.username}:{broker.password}"
     return f"amqp://{user}@{broker.address()}/{vhost}"
 
 
@@ -96,6 +98,19 @@ def test_a_wrong_user_or_password_is_refused_with_the_users_name(broker):
     error = refused(url_of(broker, user="guest:geheim"), AccessRefusedError)
     assert "'guest'" in error.what
     assert (error.reply_code, error.address, error.setting) == (403, broker.address(), "LABKIT_AMQP_URL")
+
+
+def test_a_refused_default_login_is_explained(broker):
+    if not broker.password_file:
+        pytest.skip("This broker isn't the lab's own, or has no secret password.")
+    assert "LABKIT_PRIVATE=0" in refused(url_of(broker, user="guest:guest"), AccessRefusedError).do
+    assert "LABKIT_PRIVATE" not in refused(url_of(broker, user="guest:geheim"), AccessRefusedError).do
+    with (
+        Management(broker.management_url, "guest", "guest") as api,
+        pytest.raises(AccessRefusedError) as caught,
+    ):
+        api.overview()
+    assert "secret password" in caught.value.do
 
 
 def test_an_unknown_virtual_host_is_refused_by_name(broker):

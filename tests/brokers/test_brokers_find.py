@@ -55,6 +55,7 @@ def machine_with(monkeypatch):
         monkeypatch.setattr(PrivateBroker, "require_program", raising(rabbitmq))
         monkeypatch.setattr(PrivateBroker, "in_use", lambda self: node)
         monkeypatch.setattr(ComposeBroker, "in_use", lambda self: compose)
+        monkeypatch.setattr(ComposeBroker, "uptime", lambda self: None)  # leave a real container alone
 
     return configure
 
@@ -139,13 +140,10 @@ def test_a_forced_kind_that_is_missing_is_not_replaced(machine_with, tmp_path, m
         kind(tmp_path)
 
 
-def test_only_a_private_node_can_have_a_secret_password(machine_with, tmp_path, monkeypatch):
+def test_labkit_private_is_checked_but_does_not_choose_the_broker(machine_with, tmp_path, monkeypatch):
     machine_with(compose=True)
     monkeypatch.setenv("LABKIT_PRIVATE", "1")
-    assert kind(tmp_path) == "node"
-    monkeypatch.setenv("LABKIT_BROKER", "compose")
-    with pytest.raises(UsageError, match="LABKIT_PRIVATE"):
-        kind(tmp_path)
+    assert kind(tmp_path) == "compose"
     monkeypatch.setenv("LABKIT_PRIVATE", "perhaps")
     with pytest.raises(UsageError, match="perhaps"):
         kind(tmp_path)

@@ -17,12 +17,14 @@ from types import SimpleNamespace
 import pika
 import pytest
 from support.base.processes import dead, listening
+from support.brokers import stub_docker
 from support.runner.needs import missing_broker
 from support.waiting import until
 
 from labkit import brokers, management
 from labkit.base import launcher, processes
 from labkit.brokers import first_boot, node_config, ports
+from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.guest_password import GuestPassword
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.brokers.remote_broker import RemoteBroker
@@ -182,14 +184,19 @@ def test_it_has_fresh_statistics_and_permits_transient_queues(node):
         channel.queue_delete("for a moment")
 
 
-def test_labkit_private_0_gives_it_the_usual_password(tmp_path, monkeypatch):
-    monkeypatch.setenv("LABKIT_PRIVATE", "1")
+@pytest.mark.parametrize("stored", [None, "", "guest"])
+def test_a_secret_is_the_default_and_labkit_private_lasts_until_it_is_changed(tmp_path, monkeypatch, stored):
     login = GuestPassword(tmp_path)
-    login.configure()
-    assert login.is_secret
-    monkeypatch.setenv("LABKIT_PRIVATE", "0")
-    assert "load_definitions" in login.configure()
-    assert not login.is_secret
+    if stored is not None:
+        login.file.write_text(stored)
+    passwords = []
+    for setting in ("", "", "0", "", "1", ""):
+        monkeypatch.setenv("LABKIT_PRIVATE", setting)
+        login.configure()
+        passwords.append(login.password)
+    secret = passwords[0]
+    assert len(secret) >= 32
+    assert passwords == [secret, secret, "guest", "guest", secret, secret]
 
 
 def holds(file, text):
@@ -243,7 +250,8 @@ def test_a_checkout_that_is_moved_keeps_its_broker_and_messages(node, folders):
     folders.root = here.rename(there)
     moved, said = PrivateBroker(root=there), []
     assert moved.in_use(), "it is the same broker, and no other kind is taken"
-    assert not moved.running(), "its files are not where it looks for them"
+    assert moved.running() and moved.was_moved
+    assert "was moved" in printed(moved, "broker", "status")
     restart = threading.Thread(target=moved.start, kwargs={"on_progress": said.append})
     restart.start()
     remote.wait_for_restart(timeout=90)
@@ -254,10 +262,11 @@ def test_a_checkout_that_is_moved_keeps_its_broker_and_messages(node, folders):
     assert dead(before["broker"]["pid"])
     assert state_of(moved)["ports"] == before["ports"]
     assert messages_in(moved) == 1
-    assert not here.exists()
+    assert not here.exists() and not moved.was_moved
 
 
-def test_a_start_after_a_kill_has_the_same_ports_and_messages(node, monkeypatch):
+def test_a_start_after_a_kill_has_the_same_ports_and_messages_and_a_secret_password(open_node):
+    node = open_node
     publish(node)
     before, stops = state_of(node), graceful_stops(node)
     node.kill(on_progress=quiet)
@@ -265,20 +274,21 @@ def test_a_start_after_a_kill_has_the_same_ports_and_messages(node, monkeypatch)
     assert not node.running()
     assert node.in_use(), "find() has to return to it, not to another kind of broker"
     node.kill(on_progress=quiet)  # a second time does no harm
-    monkeypatch.setenv("LABKIT_PRIVATE", "1")  # the next test needs such a start
     node.start(on_progress=quiet)
     assert state_of(node)["ports"] == before["ports"]
     assert messages_in(node) == 1
+    assert not accepts_guest(node)
 
 
-def test_labkit_private_gives_it_a_secret_password(node, monkeypatch):
-    monkeypatch.setenv("LABKIT_PRIVATE", "1")
-    node.start(on_progress=quiet)  # does nothing after the test before
-    publish(node)
-    with pytest.raises(AccessRefusedError):
-        brokers.connect(RemoteBroker(f"amqp://guest:guest@{node.address()}").parameters("test"))
-    monkeypatch.delenv("LABKIT_PRIVATE")  # another process finds the node with its password
-    assert messages_in(PrivateBroker(root=node.directory.parents[1])) == 1
+def accepts_guest(node):
+    with contextlib.suppress(AccessRefusedError):
+        brokers.connect(RemoteBroker(f"amqp://guest:guest@{node.address()}").parameters("test")).close()
+        return True
+    return False
+
+
+def test_a_new_node_has_a_secret_password_that_is_in_one_private_file(node):
+    assert not accepts_guest(node)
     with management.of(node) as api:
         assert api.overview().rabbitmq_version
     assert stat.S_IMODE(node.login.file.stat().st_mode) == 0o600
@@ -287,6 +297,51 @@ def test_labkit_private_gives_it_a_secret_password(node, monkeypatch):
     status = printed(node, "broker", "status")
     assert str(node.login.file) in status
     assert node.password not in status
+
+
+@pytest.fixture
+def open_node(node, monkeypatch):
+    """The node as release 0.10 left it, or as a new container is: with guest:guest, and no record of a choice."""
+    monkeypatch.setenv("LABKIT_PRIVATE", "0")
+    node.start(on_progress=quiet)
+    monkeypatch.delenv("LABKIT_PRIVATE")
+    for name in ("password", "no-secret"):
+        (node.directory / name).unlink()
+    assert accepts_guest(node)
+    return node
+
+
+@pytest.mark.parametrize("how", ["find", "start"])
+def test_a_running_node_gets_a_secret_and_keeps_its_clients_and_transient_messages(
+    open_node, monkeypatch, how
+):
+    monkeypatch.setenv("LABKIT_BROKER", "node")
+    with brokers.connect(open_node.parameters("test")) as connection:
+        channel = connection.channel()
+        queue = channel.queue_declare("", exclusive=True).method.queue
+        channel.confirm_delivery()
+        channel.basic_publish("", queue, b"transient")
+        if how == "find":
+            brokers.find(root=open_node.directory.parents[1])
+        else:
+            open_node.start(on_progress=quiet)
+        assert not accepts_guest(open_node)
+        open_node.wait_ready(0)
+        assert channel.basic_get(queue)[2] == b"transient"
+
+
+@pytest.mark.skipif(os.name == "nt", reason="The stand-in for Docker needs a shell.")
+def test_a_container_that_was_started_by_hand_gets_one_secret_for_all_state_folders(
+    open_node, tmp_path, monkeypatch
+):
+    commands = stub_docker.use(open_node, tmp_path, monkeypatch)
+    first = brokers.find(root=tmp_path / "first")
+    assert first.kind == "compose" and not accepts_guest(first)
+    second = ComposeBroker(root=tmp_path / "second")
+    second.start(on_progress=quiet)
+    first.wait_ready(0)
+    assert first.password == second.password == (tmp_path / "lab-password").read_text()
+    assert first.password not in repr(commands)
 
 
 def test_a_stop_closes_the_connections_and_leaves_no_process_and_no_link(node, folders):

@@ -5,11 +5,14 @@ A stub listens in RabbitMQ's place. Tests that need RabbitMQ itself are in ``tes
 
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
+from urllib.parse import urlsplit
 
 import psutil
 import pytest
@@ -23,7 +26,15 @@ from labkit import brokers
 from labkit.base import processes
 from labkit.brokers import ports
 from labkit.brokers.private_broker import ERLANG_PROCESSES, PrivateBroker
-from labkit.errors import BrokerStartError, LabError, PortTakenError, WaitTimeoutError
+from labkit.commands.broker.broker_variables import variables_for
+from labkit.errors import (
+    BrokerStartError,
+    LabError,
+    PortTakenError,
+    ResourceAlarmError,
+    SetupError,
+    WaitTimeoutError,
+)
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 START = "import sys; from labkit.brokers.private_broker import PrivateBroker; PrivateBroker(root=sys.argv[1]).start()"
@@ -297,14 +308,45 @@ def test_the_error_of_a_failed_boot_has_rabbitmqs_output(tmp_path, monkeypatch):
     assert not list(processes.with_environment(ERLANG_PROCESSES, "RABBITMQ_MNESIA_BASE", _base(node)))
 
 
-def test_labkit_private_restarts_a_node_that_has_the_usual_password(node, monkeypatch):
-    before, said = state_of(node), []
-    monkeypatch.setenv("LABKIT_PRIVATE", "1")
-    node.start(on_progress=said.append)
-    assert "Restarting RabbitMQ to update its password to match the LABKIT_PRIVATE setting." in said
-    assert node.login.is_secret
-    assert state_of(node)["broker"] != before["broker"]
-    assert state_of(node)["ports"] == before["ports"]
+def test_a_shell_that_is_opened_before_the_first_start_has_the_right_password(
+    rabbitmq, tmp_path, monkeypatch
+):
+    monkeypatch.delenv("LABKIT_PRIVATE", raising=False)
+    node = PrivateBroker(root=tmp_path)
+    early = urlsplit(variables_for(node)["AMQP_URL"]).password
+    node.login.configure()
+    assert early == node.password != "guest"
+
+
+def files_of(node):
+    return {file: file.read_bytes() for file in node.directory.rglob("*") if file.is_file()}
+
+
+def test_rabbitmq_is_not_started_on_a_full_disk(node, monkeypatch):
+    node.stop(on_progress=quiet)
+    before = files_of(node)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=0))
+    with pytest.raises(ResourceAlarmError, match="0 MB free"):
+        node.start(on_progress=quiet)
+    assert files_of(node) == before
+    assert not list(processes.with_environment(ERLANG_PROCESSES, "RABBITMQ_MNESIA_BASE", _base(node)))
+
+
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="This system has no device that is always full.")
+def test_an_exhausted_quota_is_an_error_of_the_lab_and_damages_no_file(node, monkeypatch):
+    """The disk itself has space then, so only a write shows the problem."""
+    node.stop(on_progress=quiet)
+    before = files_of(node)
+
+    def full_file(descriptor, *arguments, **options):
+        os.close(descriptor)
+        return Path("/dev/full").open(*arguments, **options)
+
+    with monkeypatch.context() as patch, pytest.raises(SetupError, match="No space left"):
+        patch.setattr(os, "fdopen", full_file)
+        node.start(on_progress=quiet)
+    assert files_of(node) == before
+    assert not list(processes.with_environment(ERLANG_PROCESSES, "RABBITMQ_MNESIA_BASE", _base(node)))
 
 
 @pytest.fixture

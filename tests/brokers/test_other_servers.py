@@ -66,13 +66,14 @@ def test_producers_and_workers_end_with_an_error_if_the_server_is_no_broker(case
 @pytest.mark.parametrize(
     ("url", "error"),
     [
-        ("amqp://guest:wrong@{}/", AccessRefusedError),
-        ("amqp://guest:guest@{}/nowhere", VirtualHostError),
+        ("amqp://guest:wrong@{address}/", AccessRefusedError),
+        ("amqp://{login}@{address}/nowhere", VirtualHostError),
     ],
 )
 def test_a_lab_does_not_open_if_the_broker_refuses_access(broker, url, error):
+    url = url.format(login=f"{broker.username}:{broker.password}", address=broker.address())
     with pytest.raises(error):
-        Lab("bad-input-2", broker=RemoteBroker(url.format(broker.address())), on_progress=lambda _: None)
+        Lab("bad-input-2", broker=RemoteBroker(url), on_progress=lambda _: None)
 
 
 def test_a_lab_does_not_open_if_the_management_api_is_broken(broker):

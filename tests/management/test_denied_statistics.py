@@ -22,7 +22,8 @@ def test_the_setting_that_permits_statistics_is_named(rabbitmq, tmp_path, monkey
     try:
         with pytest.raises(ManagementError) as caught:
             Lab("01", broker=node, progress=False, on_progress=lambda _: None)
-        assert labkit_here("loads", "--url", node.management_url, "--seconds", "0.1") == 1
+        url = node.management_url.replace("://", f"://{node.username}:{node.password}@")
+        assert labkit_here("loads", "--url", url, "--seconds", "0.1") == 1
     finally:
         node.delete(on_progress=lambda _: None)
     assert SETTING in caught.value.do

@@ -26,7 +26,7 @@ def test_damaged_records_of_other_commands_do_not_prevent_the_shutdown(tmp_path,
 
 @pytest.mark.parametrize("name", ["home/.erlang.cookie", "password", "tls/node.pem", "tls/authority.pem"])
 def test_an_empty_secret_of_a_node_is_replaced_once(tmp_path, monkeypatch, name):
-    monkeypatch.setenv("LABKIT_PRIVATE", "1")
+    monkeypatch.delenv("LABKIT_PRIVATE", raising=False)
     node_config.write_files(tmp_path, ports_at(0))
     (tmp_path / name).write_bytes(b"")
     node_config.write_files(tmp_path, ports_at(0))

@@ -44,18 +44,9 @@ def test_two_students_get_separate_brokers_and_find_them_again(tmp_path, monkeyp
             second.delete()
 
 
-def test_an_existing_broker_keeps_its_messages_and_its_password(tmp_path):
+def test_an_existing_broker_stays_with_the_first_student(tmp_path):
     directory = node_with_data(tmp_path, {})
-    node = PrivateBroker()
-    node.login.configure()
-    assert (node.directory, node.login.password) == (directory, "guest")
-
-
-def test_a_student_can_ask_for_the_default_password(monkeypatch):
-    monkeypatch.setenv("LABKIT_PRIVATE", "0")
-    node = PrivateBroker()
-    node.login.configure()
-    assert node.login.password == "guest"
+    assert PrivateBroker().directory == directory
 
 
 @pytest.mark.parametrize("has_folder", [False, True])

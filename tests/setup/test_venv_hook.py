@@ -17,6 +17,7 @@ from support.waiting import PATIENCE
 
 from labkit.brokers.ports import FIRST_PORTS
 from labkit.brokers.private_broker import PrivateBroker
+from labkit.programs.diagnosis import diagnose_output
 from labkit.setup import bootstrap, venv_files
 from labkit.setup.venv_hook import VARIABLES
 
@@ -64,6 +65,15 @@ with pika.Connection(pika.URLParameters(os.environ["AMQP_URL"])) as connection:
 print(input())"""
     program = run(code, LABKIT_AMQP_URL=broker.amqp_url)
     assert (program.stdout, program.stderr) == ("typed\n", "")
+
+
+def test_a_program_that_crashes_because_guest_is_refused_is_told_why(run, broker):
+    if not broker.password_file:
+        pytest.skip("This broker isn't the lab's own, or has no secret password.")
+    program = run(f"import pika\npika.Connection(pika.URLParameters('amqp://{broker.address()}'))")
+    assert "LABKIT_PRIVATE=0" in program.stderr.splitlines()[-1]
+    assert "LABKIT_PRIVATE=0" in diagnose_output("worker.py", program.stderr, None).do
+    assert "LABKIT_PRIVATE" not in run("1 / 0").stderr
 
 
 def test_the_port_and_the_password_are_those_of_the_private_node_at_that_moment(run, tmp_path):

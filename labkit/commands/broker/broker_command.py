@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from labkit.brokers import Broker, Status
 
 DOWN = 3  # the exit status when the broker is down, as init scripts have it
+MOVED = "the lab's folder was moved, so RabbitMQ can't find its files; run `python3 -m labkit broker start`"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -69,6 +70,7 @@ def run(args: argparse.Namespace) -> int:
         say("RabbitMQ is paused." if args.action == "pause" else "RabbitMQ is running again.")
         return 0
     ran = broker.running()
+    stays_up = ran and args.action == "start" and not broker.was_moved
     if args.action == "start":
         from labkit.commands.shared import broker_use
 
@@ -82,7 +84,7 @@ def run(args: argparse.Namespace) -> int:
         say("RabbitMQ is down." if ran else "RabbitMQ was already down.")
     else:
         management = broker.management_url or "an unknown address"
-        running = "is already running" if ran and args.action == "start" else "is running"
+        running = "is already running" if stays_up else "is running"
         say(f"RabbitMQ {running}: AMQP at {broker.address()}, management UI at {management}")
     return 0
 
@@ -95,6 +97,8 @@ def _print_nodes(broker: Broker) -> int:
         state, uptime = "up" if one.running else "down", _uptime(one, unknown="")
         rows.append((node, state, one.amqp, one.management or "", one.rabbitmq_version or "", uptime))
     _print_table(rows)
+    if notes := _notes(broker):
+        _print_table(notes)
     return 0 if any(row[1] == "up" for row in rows) else DOWN
 
 
@@ -133,7 +137,17 @@ def _print_status(broker: Broker) -> int:
         ("Management UI:", status.management or "none"),
         ("Uptime:", _uptime(status, unknown="unknown")),
     ]
+    _print_table([*rows, *_notes(broker)])
+    return 0
+
+
+def _notes(broker: Broker) -> list[tuple[str, str]]:
+    """Return the rows that say how to log in to the lab's own broker, and whether it needs a restart."""
+    rows = []
     if broker.password_file:
         rows.append(("Login:", f"user {broker.username}; the password is in {broker.password_file}"))
-    _print_table(rows)
-    return 0
+    elif broker.can_restart and broker.running():
+        rows.append(("Login:", "user guest, password guest; set LABKIT_PRIVATE=1 for a secret password"))
+    if broker.was_moved:
+        rows.append(("Warning:", MOVED))
+    return rows

@@ -27,6 +27,11 @@ def variables_for(broker: Broker) -> dict[str, str]:
 
     If LABKIT_CA names a certificate authority, SSL_CERT_FILE includes it, because Celery looks nowhere else.
     """
+    from labkit.brokers.local_broker import LocalBroker
+
+    # A shell can be opened before the broker's first start, and keeps its variables.
+    if isinstance(broker, LocalBroker) and not broker.login.is_chosen():
+        broker.update_password()
     url, trust = for_any_client(broker.amqp_url)
     variables = {"AMQP_URL": url}
     if broker.management_url:

@@ -175,6 +175,12 @@ def _broker() -> Iterator[Diagnosis]:
         broker.wait_ready(timeout=10 if broker.running() else 0)
         status = broker.status()
         yield Diagnosis(f"RabbitMQ {status.rabbitmq_version} is running at {status.amqp} ({status.kind})")
+        if broker.was_moved:
+            yield Diagnosis(
+                "the lab's folder was moved, so RabbitMQ can't find its files",
+                "Restart it with `python3 -m labkit broker start`.",
+                failed=True,
+            )
 
 
 def _management() -> Iterator[Diagnosis]:

@@ -28,7 +28,7 @@ def run(args: argparse.Namespace) -> int:
     lesson_copies.Copies().refresh()
     broker = arguments.find_broker(yes=args.yes)
     broker_use.forget(broker)
-    if not broker.running():
+    if broker.was_moved or not broker.running():
         with waiting("RabbitMQ is starting"):
             broker.start(on_progress=say)
 

@@ -145,7 +145,7 @@ def serve(
             undo.callback(broker_use.release, broker)
             undo.callback(jupyter.request_stop)  # both end at the same time
             undo.callback(ignore_signals)  # runs first, so that a second Ctrl-C does not interrupt the others
-        if not broker.running():
+        if broker.was_moved or not broker.running():
             with waiting("RabbitMQ is starting"):
                 broker.start(on_progress=say)
         url = jupyter_servers.wait_until_ready(jupyter, page)

@@ -65,7 +65,6 @@ def environment(member: Member, roster: Roster, broker: Broker, *, alone: str = 
         "LABKIT_PROMETHEUS_URL": prometheus,
         "LABKIT_VHOST": ",".join(roster.lab_vhosts(member, broker)),
         "LABKIT_ALONE": alone,
-        "LABKIT_PRIVATE": "1",  # so that no other member can log in to a broker of the member's own
         "LABKIT_NAME": member.name,  # on the pages of ``labkit report``
         "LABKIT_HOME": folder,
         "LABKIT_MINE": folder,
