@@ -59,6 +59,7 @@ class LabEnviron(os._Environ[str]):
 
 def install() -> None:
     """Add the defaults to ``os.environ``, unless the user has chosen a broker."""
+    atexit.unregister(_explain_crash)  # both labkit.pth and sitecustomize.py get here
     atexit.register(_explain_crash)
     if "AMQP_URL" not in os.environ:
         os.environ.__class__ = LabEnviron

@@ -71,7 +71,7 @@ def test_a_program_that_crashes_because_guest_is_refused_is_told_why(run, broker
     if not broker.password_file:
         pytest.skip("This broker isn't the lab's own, or has no secret password.")
     program = run(f"import pika\npika.Connection(pika.URLParameters('amqp://{broker.address()}'))")
-    assert "LABKIT_PRIVATE=0" in program.stderr.splitlines()[-1]
+    assert program.stderr.count("LABKIT_PRIVATE=0") == 1
     assert "LABKIT_PRIVATE=0" in diagnose_output("worker.py", program.stderr, None).do
     assert "LABKIT_PRIVATE" not in run("1 / 0").stderr
 
