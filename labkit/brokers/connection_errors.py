@@ -22,9 +22,8 @@ from labkit.base.open_files import LIMIT_ADVICE
 from labkit.base.ports import LOOPBACK
 from labkit.base.words import without_logins
 from labkit.brokers.greeting import first_bytes
-from labkit.brokers.guest_password import USER, USUAL_PASSWORD
+from labkit.brokers.guest_password import GUEST_ADVICE, LOGIN_REFUSED, USER, USUAL_PASSWORD
 from labkit.errors import BrokerDownError, BrokerError, LabError
-from labkit.setup.venv_hook import GUEST_ADVICE, LOGIN_REFUSED
 
 HTTP_REQUEST = b"HEAD / HTTP/1.0\r\n\r\n"
 QUEUE_NAME = re.compile(r"queue '(.*)' in vhost '")

@@ -16,6 +16,12 @@ from labkit.errors import UsageError
 USER, USUAL_PASSWORD = "guest", "guest"
 VALUES = {"": None, "1": True, "true": True, "yes": True, "0": False, "false": False, "no": False}
 SECRET_BYTES = 16
+LOGIN_REFUSED = "ACCESS_REFUSED - Login was refused"  # RabbitMQ's words, which clients quote
+GUEST_ADVICE = (
+    "The lab's own broker has a secret password, so it refuses guest:guest, which most clients use by default."
+    " Connect to the URL in AMQP_URL, or allow guest:guest by setting LABKIT_PRIVATE=0 and running"
+    " `python3 -m labkit broker start`."
+)
 
 
 def secret_requested() -> bool | None:
@@ -28,6 +34,11 @@ def secret_requested() -> bool | None:
             field="LABKIT_PRIVATE",
         )
     return VALUES[value]
+
+
+def login_advice(text: str) -> str:
+    """Return advice if this error message or output says that RabbitMQ refused a login; otherwise ""."""
+    return GUEST_ADVICE if LOGIN_REFUSED in text else ""
 
 
 class GuestPassword:

@@ -17,13 +17,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labkit.base.log import ignoring
+from labkit.brokers.guest_password import login_advice
 from labkit.clients.connection_classes import blocking_advice
 from labkit.programs.callback_code import ANSWERS, CallbackCode, without_unused_functions
 from labkit.programs.mismatched_declaration import mismatch_advice
 from labkit.programs.probe import sitecustomize
 from labkit.programs.probe_reports import ProbeReports, Report
 from labkit.programs.tracebacks import Traceback, last_traceback
-from labkit.setup.venv_hook import login_advice
 
 SYNTAX_ERRORS = ("SyntaxError", "IndentationError", "TabError")
 _MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")

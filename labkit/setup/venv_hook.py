@@ -18,12 +18,7 @@ import sys
 
 VARIABLES = ("AMQP_URL", "MANAGEMENT_URL", "PROMETHEUS_URL")
 LOOKUP_MODULE = "labkit.commands.broker.broker_variables"
-LOGIN_REFUSED = "ACCESS_REFUSED - Login was refused"  # RabbitMQ's words, which clients quote
-GUEST_ADVICE = (
-    "The lab's own broker has a secret password, so it refuses guest:guest, which most clients use by default."
-    " Connect to the URL in AMQP_URL, or allow guest:guest by setting LABKIT_PRIVATE=0 and running"
-    " `python3 -m labkit broker start`."
-)
+PRINT_ADVICE = "from labkit.brokers.guest_password import GUEST_ADVICE; print(GUEST_ADVICE)"
 
 
 class NoBrokerError(KeyError):
@@ -65,14 +60,13 @@ def install() -> None:
         os.environ.__class__ = LabEnviron
 
 
-def login_advice(text: str) -> str:
-    """Return advice if this error message or output says that RabbitMQ refused a login; otherwise ""."""
-    return GUEST_ADVICE if LOGIN_REFUSED in text else ""
-
-
 def _explain_crash() -> None:
-    if advice := login_advice(repr(getattr(sys, "last_value", None))):
-        print(advice, file=sys.stderr)
+    if "Login was refused" in repr(getattr(sys, "last_value", None)):
+        import subprocess
+
+        subprocess.run(
+            [sys.executable, "-I", "-c", PRINT_ADVICE], stdin=subprocess.DEVNULL, stdout=sys.__stderr__
+        )
 
 
 def _look_up(key: str) -> dict[str, str]:

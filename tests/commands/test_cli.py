@@ -128,7 +128,7 @@ def test_broker_commands_start_kill_restart_and_stop_a_node(tmp_path, monkeypatc
         assert "management UI at http://127.0.0.1:" in started.stdout
         shown = dict(line.split(": ", 1) for line in broker("status").splitlines())
         assert shown["Kind"].strip() == "node"
-        assert set(shown) == {"Kind", "RabbitMQ", "Erlang", "AMQP", "Management UI", "Uptime"}
+        assert set(shown) == {"Kind", "RabbitMQ", "Erlang", "AMQP", "Management UI", "Uptime", "Login"}
         assert "is already running" in broker("start")
         assert "is paused" in broker("pause")
         assert "is running again" in broker("resume")
