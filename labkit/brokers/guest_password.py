@@ -92,12 +92,17 @@ class GuestPassword:
         rights = {"configure": ".*", "write": ".*", "read": ".*"}
         user = {"name": USER, "tags": "administrator", "password_hash": _hash(self.password)}
         content = {
-            "vhosts": [{"name": "/"}],
+            # Importing a virtual host that exists would reset its settings, such as the default queue type.
+            "vhosts": [] if self._has_default_vhost() else [{"name": "/"}],
             "users": [{**user, "hashing_algorithm": "rabbit_password_hashing_sha256"}],
             "permissions": [{"user": USER, "vhost": "/", **rights}],
         }
         write_private(self._definitions, json.dumps(content))
         return f"load_definitions = {self._definitions.name}\n"
+
+    def _has_default_vhost(self) -> bool:
+        names = self.file.parent.glob("db/*/msg_stores/vhosts/*/.vhost")
+        return any(name.read_bytes() == b"/" for name in names)
 
     def erlang_update(self) -> str:
         """Return the Erlang expression that gives a running broker this password, and leaves its connections open.

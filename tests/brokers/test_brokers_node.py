@@ -268,6 +268,8 @@ def test_a_checkout_that_is_moved_keeps_its_broker_and_messages(node, folders):
 def test_a_start_after_a_kill_has_the_same_ports_and_messages_and_a_secret_password(open_node):
     node = open_node
     publish(node)
+    with management.of(node) as api:
+        api.put("vhosts/%2F", {"description": "mine"})
     before, stops = state_of(node), graceful_stops(node)
     node.kill(on_progress=quiet)
     assert graceful_stops(node) == stops
@@ -278,6 +280,8 @@ def test_a_start_after_a_kill_has_the_same_ports_and_messages_and_a_secret_passw
     assert state_of(node)["ports"] == before["ports"]
     assert messages_in(node) == 1
     assert not accepts_guest(node)
+    with management.of(node) as api:
+        assert api.get("vhosts/%2F")["description"] == "mine"
 
 
 def accepts_guest(node):
