@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labkit.base.log import ignoring
+from labkit.brokers.guest_password import login_advice
 from labkit.clients.connection_classes import blocking_advice
 from labkit.programs.callback_code import ANSWERS, CallbackCode, without_unused_functions
 from labkit.programs.mismatched_declaration import mismatch_advice
@@ -261,7 +262,7 @@ class ProbedScript:
 
 def with_advice(traceback: Traceback) -> str:
     """Return a traceback's text, followed by the fix if the lab knows it."""
-    advice = blocking_advice(traceback.text)
+    advice = blocking_advice(traceback.text) or login_advice(traceback.text)
     if "prefetch_size!=0" in traceback.text:
         advice = (
             "The first argument of basic_qos is prefetch_size, a limit in bytes that RabbitMQ doesn't support."

@@ -8,13 +8,17 @@ what Python has already loaded, and never ``labkit``, which a program may want f
 
 The lookup covers all of ``VARIABLES``, and works only when a Python program reads the variable by name. A program
 that only tests for it, or copies the whole environment, needs ``labkit shell``.
+
+A program that ignores ``AMQP_URL`` usually logs in as guest. If it crashes because that's refused, it gets advice.
 """
 
+import atexit
 import os
 import sys
 
 VARIABLES = ("AMQP_URL", "MANAGEMENT_URL", "PROMETHEUS_URL")
 LOOKUP_MODULE = "labkit.commands.broker.broker_variables"
+PRINT_ADVICE = "from labkit.brokers.guest_password import GUEST_ADVICE; print(GUEST_ADVICE)"
 
 
 class NoBrokerError(KeyError):
@@ -50,8 +54,19 @@ class LabEnviron(os._Environ[str]):
 
 def install() -> None:
     """Add the defaults to ``os.environ``, unless the user has chosen a broker."""
+    atexit.unregister(_explain_crash)  # both labkit.pth and sitecustomize.py get here
+    atexit.register(_explain_crash)
     if "AMQP_URL" not in os.environ:
         os.environ.__class__ = LabEnviron
+
+
+def _explain_crash() -> None:
+    if "Login was refused" in repr(getattr(sys, "last_value", None)):
+        import subprocess
+
+        subprocess.run(
+            [sys.executable, "-I", "-c", PRINT_ADVICE], stdin=subprocess.DEVNULL, stdout=sys.__stderr__
+        )
 
 
 def _look_up(key: str) -> dict[str, str]:

@@ -13,7 +13,6 @@ from typing import Any
 
 from pika.exceptions import AMQPError, ChannelClosedByBroker, UnroutableError
 
-from labkit import management
 from labkit.base.log import ignoring, logger
 from labkit.brokers import Broker
 from labkit.brokers.ownership import Ownership
