@@ -82,6 +82,10 @@ class GuestPassword:
         if not self.is_secret:
             write_private(self.file, secrets.token_hex(SECRET_BYTES))
 
+    def copy_from(self, other: GuestPassword) -> None:
+        """Use the same password as another broker."""
+        write_private(self.file if other.is_secret else self._opt_out, other.password)
+
     def configure(self) -> str:
         """Choose the password for the next boot, and return the line of ``rabbitmq.conf`` that sets it.
 

@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING
 
 from labkit.base import notebook
 from labkit.base.lazy import lazy_attributes
+from labkit.brokers.guest_password import login_advice
 from labkit.clients.connection_classes import advice_for_error
 from labkit.lab.lab import Lab
 
@@ -15,4 +16,4 @@ else:
 
 __all__ = ["Lab", "LabTap"]
 
-notebook.explain_errors(advice_for_error)
+notebook.explain_errors(lambda error: advice_for_error(error) or login_advice(repr(error)))

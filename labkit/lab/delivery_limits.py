@@ -89,12 +89,12 @@ def image(version: str) -> str:
 
 
 def _try_other_version(version: str) -> Counts:
-    with _temporary_broker(version) as broker:
+    with temporary_container(version) as broker:
         return _try_broker(broker, _number(version))
 
 
 @contextlib.contextmanager
-def _temporary_broker(version: str) -> Iterator[Broker]:
+def temporary_container(version: str) -> Iterator[Broker]:
     """Start a broker of this version in Docker, and delete it after the block."""
     with TemporaryDirectory(prefix="labkit-") as home:
         for old in docker("compose", "ls", "--all", "--quiet").split():

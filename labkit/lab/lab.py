@@ -687,6 +687,7 @@ class Lab:
         """Start one or more copies of any program, and return them. They run until the experiment ends.
 
         The program gets the broker's address from its environment: ``AMQP_URL``, or ``AMQP_HOST`` and ``AMQP_PORT``.
+        Only the URL has the password, so a program that logs in with guest:guest needs ``LABKIT_PRIVATE=0``.
         The address is also available as ``RABBITMQ_…``, ``CLOUDAMQP_URL`` and ``CELERY_BROKER_URL``. A program that
         uses TLS must use the URL, and gets the ``LABKIT_CA`` certificate in ``SSL_CERT_FILE``. If the program has
         ``localhost:5672`` hard-coded, open ``lab.tap(port=5672)`` first.

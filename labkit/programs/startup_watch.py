@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from labkit.base.log import ignoring
 from labkit.base.waiting import becomes_true
 from labkit.base.words import plural
+from labkit.brokers.guest_password import GUEST_ADVICE, login_advice
 from labkit.errors import LabError, ProgramError, QueueMissingError, WaitTimeoutError
 from labkit.programs import program_environment
 from labkit.programs.diagnosis import diagnose_output, failed_to_connect
@@ -80,7 +81,7 @@ class StartupWatch:
             output = "\n".join(f"{one.name}'s last output was:\n{one.last_lines()}" for one in started[:3])
             hint = self._wrong_queue(started, queue)
             if not hint and any(map(self._may_be_misdirected, started)):
-                hint = _address_hint(self._environment)
+                hint = _login_hint(output) or _address_hint(self._environment)
             raise WaitTimeoutError(
                 f"After {timeout:g} s, RabbitMQ reports {plural(consumers, 'consumer')} on the queue {queue!r}"
                 f" instead of {before + len(started)}.",
@@ -160,10 +161,18 @@ class StartupWatch:
             do = f"Its last output was:\n{exited.last_lines()}"
         if failed_to_connect(exited.output):
             what = f"{name} couldn't connect to RabbitMQ."
-            do = _address_hint(self._environment) + do
+            if not login_advice(exited.output):
+                do = _address_hint(self._environment) + do
+            elif GUEST_ADVICE not in do:
+                do = _login_hint(exited.output) + do
         if len(self._launched) > 1:
             what += f" This was the process named {exited.name}."
         return ProgramError(what, do=do, name=exited.name, exit_code=status, output=exited.output)
+
+
+def _login_hint(output: str) -> str:
+    advice = login_advice(output)
+    return f"{advice}\n" if advice else ""
 
 
 def _address_hint(environment: Mapping[str, str]) -> str:

@@ -245,7 +245,7 @@ BY_THE_BROKER = {
         ["send", "hello"], {"LABKIT_AMQP_URL": "amqp://guest:gu%zz@{}/"}, 1, "refused the login",
     ),
     "a virtual host too long": (
-        ["send", "hello"], {"LABKIT_AMQP_URL": "amqp://guest:guest@{}/" + LONG}, 1, "Check the",
+        ["send", "hello"], {"LABKIT_AMQP_URL": "amqp://guest:{password}@{}/" + LONG}, 1, "Check the",
     ),
 }  # fmt: skip
 
@@ -254,9 +254,9 @@ BY_THE_BROKER = {
 def answers(monkeypatch, tmp_path, capsys):
     """A function that runs a command, and checks its status and that it prints the error in two lines."""
 
-    def check(arguments, environment, status, said, address="127.0.0.1:1"):
+    def check(arguments, environment, status, said, address="127.0.0.1:1", password=""):
         for name, value in environment.items():
-            monkeypatch.setenv(name, value.replace("{}", address))
+            monkeypatch.setenv(name, value.replace("{}", address).replace("{password}", password))
             if name == "LABKIT_AMQP_URL":
                 monkeypatch.setenv("LABKIT_BROKER", "remote")
             elif name == "LABKIT_HOME":
@@ -281,7 +281,7 @@ def test_the_command_line_refuses_invalid_input_without_a_broker(answers, case):
 
 @pytest.mark.parametrize("case", BY_THE_BROKER)
 def test_the_command_line_reports_what_the_broker_refuses(answers, broker, case):
-    answers(*BY_THE_BROKER[case], broker.address())
+    answers(*BY_THE_BROKER[case], broker.address(), broker.password)
 
 
 # ---------------------------------------------------------------- what breaks during a run

@@ -19,7 +19,11 @@ TIMEOUT = 60
 def administer(broker, method, path, **body):
     """Send a request to the management API as the administrator."""
     answer = requests.request(
-        method, f"{broker.management_url}/api/{path}", json=body or None, auth=("guest", "guest"), timeout=30
+        method,
+        f"{broker.management_url}/api/{path}",
+        json=body or None,
+        auth=broker.management_credentials,
+        timeout=30,
     )
     answer.raise_for_status()
     return answer
@@ -34,7 +38,7 @@ def quorum_by_default(broker):
     if administer(broker, "GET", f"vhosts/{name}").json().get("default_queue_type") != "quorum":
         administer(broker, "DELETE", f"vhosts/{name}")
         pytest.skip("this RabbitMQ knows no default type")
-    yield RemoteBroker(f"amqp://guest:guest@{broker.address()}/{name}", broker.management_url)
+    yield RemoteBroker(f"amqp://guest:{broker.password}@{broker.address()}/{name}", broker.management_url)
     administer(broker, "DELETE", f"vhosts/{name}")
 
 

@@ -233,9 +233,8 @@ def test_the_tutorials_worker_reads_the_brokers_address_from_its_environment(lab
     """One reads AMQP_URL, the other one only AMQP_HOST and AMQP_PORT: it asks for the virtual host "/"."""
     if tapped:
         lab.tap()
-    codes = {"by_url.py": BY_URL, "by_host.py": BY_HOST}
-    if lab.broker.password != "guest":  # which the second one does not know
-        del codes["by_host.py"]
+    login = f"pika.PlainCredentials({lab.broker.username!r}, {lab.broker.password!r})"
+    codes = {"by_url.py": BY_URL, "by_host.py": BY_HOST.replace("PORT']))", f"PORT']), credentials={login})")}
     queue = lab.queue("q")
     started = [
         one
@@ -326,6 +325,15 @@ def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, m
     assert error.value.limit == 1.5 and "sleeps" in error.value.do
     assert lab.programs == {}
     assert new_processes() == []
+
+
+def test_an_error_says_why_the_default_login_is_refused(lab, script):
+    if not lab.broker.password_file:
+        pytest.skip("This broker isn't the lab's own, or has no secret password.")
+    queue = lab.queue("q")
+    with pytest.raises(ProgramError) as error:
+        lab.program(script(BY_HOST), arguments=[queue], consumers=queue, timeout=TIMEOUT)
+    assert error.value.do.count("LABKIT_PRIVATE=0") == 1 and "lab.tap" not in error.value.do
 
 
 def test_an_error_says_what_to_change_in_the_tutorials_worker(lab, script, own_port):

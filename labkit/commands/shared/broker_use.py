@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 
 from labkit.base import processes
 from labkit.base.log import ignoring
-from labkit.base.paths import state_directory, write_private
+from labkit.base.paths import not_writable, state_directory, write_private
 from labkit.base.progress import say_if_possible
 from labkit.base.shared_files import read_shared
 
@@ -38,7 +38,10 @@ def register(broker: Broker) -> bool:
     folder = _folder(broker)
     if not broker.can_restart or (broker.running() and not folder.exists()):
         return False
-    write_private(folder / str(os.getpid()), json.dumps(processes.identity(os.getpid())))
+    try:
+        write_private(folder / str(os.getpid()), json.dumps(processes.identity(os.getpid())))
+    except OSError as error:
+        raise not_writable(state_directory(), error) from error
     return True
 
 

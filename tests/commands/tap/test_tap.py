@@ -26,7 +26,7 @@ ADDRESS = r"connect to (amqp://\S+) \(press Ctrl-C"
 
 @pytest.fixture
 def tap(broker, tmp_path):
-    """The command, running; ``.url`` is the address that it printed, ``.saved`` where it saves."""
+    """The command, running; ``.url`` is the address that it printed, with the password, ``.saved`` where it saves."""
     started = []
 
     def start(*arguments, **options):
@@ -34,7 +34,8 @@ def tap(broker, tmp_path):
         command = [sys.executable, "-m", "labkit", "tap", "--save", saved, *arguments]
         program = Program(*command, **options)
         started.append(program)
-        program.url = program.wait_for(ADDRESS).group(1)
+        program.printed_url = program.wait_for(ADDRESS).group(1)
+        program.url = program.printed_url.replace("***", broker.password)
         program.saved = saved
         return program
 
@@ -109,7 +110,7 @@ def test_the_run_is_saved_if_the_terminal_is_closed(broker, tmp_path, tutorial):
             lambda: shown.extend(os.read(terminal, 65536)) or re.search(ADDRESS.encode(), shown),
             "its address",
         )
-        sent(tutorial, address.group(1).decode(), "one")
+        sent(tutorial, address.group(1).decode().replace("***", broker.password), "one")
     finally:
         os.close(terminal)
         until(lambda: os.waitpid(pid, os.WNOHANG)[0] == pid, "the end of the tap")
@@ -206,7 +207,7 @@ def test_on_a_terminal_the_table_is_redrawn_in_its_place(broker, tmp_path, tutor
         return until(match_so_far, lambda: f"{pattern!r} in {''.join(shown)!r}")
 
     try:
-        url = read_until(ADDRESS).group(1)
+        url = read_until(ADDRESS).group(1).replace("***", broker.password)
         read_until("Connection +Queues +Prefetch +Published +Held +Acked +Redeliv")
         with tutorial("worker.py", url) as worker:
             worker.wait_for("Waiting for messages")
@@ -226,11 +227,11 @@ def test_on_a_terminal_the_table_is_redrawn_in_its_place(broker, tmp_path, tutor
 # --- ports, passwords and files -------------------------------------------------------------------
 
 
-def test_port_lets_the_tap_watch_a_program_with_a_fixed_port(tap, tutorial):
+def test_port_lets_the_tap_watch_a_program_with_a_fixed_port(tap, tutorial, broker):
     port = free_port()
     watched = tap("--port", str(port))
-    assert watched.url == f"amqp://guest:guest@127.0.0.1:{port}/%2F"
-    sent(tutorial, f"amqp://localhost:{port}", "hello")
+    assert watched.url == f"amqp://guest:{broker.password}@127.0.0.1:{port}/%2F"
+    sent(tutorial, f"amqp://guest:{broker.password}@localhost:{port}", "hello")
     assert stop_and_load(watched).counts.published == 1
 
 
@@ -268,7 +269,7 @@ sys.exit(cli.main(sys.argv[1:]))
 def test_ctrl_c_while_the_table_is_updated_does_not_damage_the_run(broker, tmp_path, queue):
     saved = tmp_path / "seen.jsonl"
     with Program(sys.executable, "-c", INTERRUPTED_WHILE_STORING, "tap", "--save", saved) as watched:
-        url = watched.wait_for(ADDRESS).group(1)
+        url = watched.wait_for(ADDRESS).group(1).replace("***", broker.password)
         # The tap exits, and closes the connection, as soon as it has seen the consumer.
         with (
             contextlib.suppress(pika.exceptions.AMQPError),
@@ -292,8 +293,8 @@ def test_a_password_is_not_printed(broker, tap, tutorial, queue):
         may = {"configure": ".*", "write": ".*", "read": ".*"}
         requests.put(f"{api}/permissions/%2F/{queue}", json=may, **put).raise_for_status()
         watched = tap("--url", f"amqp://{queue}:se%2Fcret@{broker.address()}/%2F")
-        assert watched.url.startswith(f"amqp://{queue}:***@127.0.0.1:")
-        sent(tutorial, watched.url.replace("***", "se%2Fcret"), "hello")
+        assert watched.printed_url.startswith(f"amqp://{queue}:***@127.0.0.1:")
+        sent(tutorial, watched.printed_url.replace("***", "se%2Fcret"), "hello")
         run = stop_and_load(watched)
         assert "cret" not in watched.output and "cret" not in watched.saved.read_text()
         assert run.counts.published == 1

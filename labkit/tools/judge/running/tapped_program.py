@@ -9,6 +9,7 @@ from collections.abc import Mapping
 import pika
 
 from labkit.base.words import called, plain
+from labkit.brokers.guest_password import login_advice
 from labkit.brokers.ownership import Ownership
 from labkit.management.api_objects import Queue
 from labkit.programs import program_environment
@@ -140,6 +141,8 @@ class TappedProgram(Program):
 
     def advice_on_connecting(self) -> str:
         """Return what to change if it does not consume from its queue."""
+        if advice := login_advice(self.output):
+            return advice
         if self.ended:
             return (
                 "Run the worker by hand and read its output. Use --arguments to change the arguments that the judge"

@@ -8,7 +8,6 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from labkit.base.paths import write_private
 from labkit.brokers import Broker
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.lab import delivery_limits, stale_resources
@@ -42,7 +41,7 @@ def temporary_broker(original: Broker) -> Iterator[Broker]:
     """Start an empty broker of the same kind as the lab's ``original`` one, and delete it after the block."""
     if not isinstance(original, PrivateBroker):
         version = ".".join((original.status().rabbitmq_version or "").split(".")[:2])
-        with delivery_limits._temporary_broker(version) as container:
+        with delivery_limits.temporary_container(version) as container:
             yield container
         return
     homes = original.directory.parent / FOLDER
@@ -54,7 +53,7 @@ def temporary_broker(original: Broker) -> Iterator[Broker]:
     node = _TemporaryNode(Path(tempfile.mkdtemp(prefix=f"{stale_resources.owner()}+", dir=homes)), original)
     try:
         # A worker may take only the host and the port from the judge, and bring its own login.
-        write_private(node.login.file, original.password)
+        node.login.copy_from(original.login)
         node.start(on_progress=lambda _: None)
         yield node
     finally:
