@@ -38,6 +38,10 @@ Content = bytes | str | Iterable[str] | Path
 class SaveError(UsageError, SavedRunError, SetupError, OSError):
     """A result can't be saved. It has the type of each error that the functions which save results document."""
 
+    def __new__(cls, *_: object, **__: object) -> SaveError:
+        # The inherited method is ValueError's, which pickle and copy can't call for an OSError.
+        return OSError.__new__(cls)
+
 
 def save_files(
     path: str | Path,
@@ -67,6 +71,8 @@ def save_files(
     Raises:
         SaveError: Another file is in the way, or the files can't be written. The old files are then left as they were.
     """
+    if not isinstance(path, str | os.PathLike):
+        raise SaveError(f"Can't save the {kind.noun} to {path!r}.", do="Pass the name of a file.")
     path = Path(path)
     with explaining_failure(path, kind):
         if not kind.has_folder and is_stream(path):
@@ -134,6 +140,8 @@ def _reason_and_advice(cause: OSError) -> tuple[str, str]:
     reason = cause.strerror or str(cause)
     if cause.errno in DISK_FULL:
         return "the disk is full", "Free up some space, or save it on another disk."
+    if isinstance(cause, FileExistsError):
+        return "that isn't a folder", "Choose another folder."
     if isinstance(cause, PermissionError) and sys.platform == "win32":
         return reason, "Close its files in other programs, or choose another folder."
     if isinstance(cause, PermissionError | FileNotFoundError):

@@ -216,6 +216,7 @@ class RemoteBroker(Broker):
         with Management(page, *self.management_credentials, self.vhost, LOCATE_TIMEOUT) as api:
             if self._uses_tls:  # a firewall may drop the packets for several of the ports
                 api.stop_retrying()
+            api.check_server()  # the port is only a guess
             try:
                 # Without statistics, even a busy broker responds quickly.
                 overview = api.get("overview", disable_stats="true")

@@ -324,6 +324,9 @@ class Lab:
         """Reserve a name for a queue or an exchange that your own code declares, and return the full name.
 
         The lab deletes that queue or exchange when it closes.
+
+        Raises:
+            ForeignQueueError: Somebody else has a queue with this name.
         """
         return self._session.reserve(self._session.full_name(name))
 
@@ -559,6 +562,7 @@ class Lab:
 
         Raises:
             UsageError: A setting is invalid or misspelled.
+            ForeignQueueError: The lab didn't create the queue.
             BrokerError: A worker can't consume, for example because the queue is missing or access was refused.
             WaitTimeoutError: The workers didn't subscribe in time.
         """
@@ -717,6 +721,7 @@ class Lab:
             UsageError: The command doesn't exist.
             ProgramError: A copy exited before it subscribed, or failed within a second. The others are stopped.
             WaitTimeoutError: The copies didn't subscribe in time. All of them are stopped.
+            ForeignQueueError: The program tried to use a queue that neither it nor the lab created.
             BrokenProgramError: ``diagnose`` found a bug that keeps the program from subscribing.
         """
         with waiting("Starting the program", shown=self.progress):
@@ -770,6 +775,7 @@ class Lab:
 
         Raises:
             UsageError: A task is invalid, or a setting is invalid or misspelled.
+            ForeignQueueError: The tasks could reach a queue that the lab didn't create.
             ResourceAlarmError: The broker is blocking publishers because it is low on memory or disk space.
             WaitTimeoutError: Publishing didn't finish in time.
 
@@ -814,6 +820,9 @@ class Lab:
         The tap can also inject faults into a client's connection. See its methods ``cut``, ``disconnect``, ``silence``,
         ``release``, ``delay``, ``limit``, ``swallow_ack`` and ``swallow_confirm``. Its ``problems`` attribute lists
         anything it couldn't record, and any errors that ``on_bytes`` raised.
+
+        A client that tries to use a queue that neither it nor the lab created is disconnected, and the experiment's
+        next wait raises ``ForeignQueueError``.
 
         Args:
             port: The port to listen on. With 0, any free port is used.

@@ -210,6 +210,12 @@ class ApiClient:
             do = ""
         return kind(what, do=do, url=self.url)
 
+    def check_server(self) -> None:
+        """Raise ManagementError unless the server introduces itself as RabbitMQ. This doesn't send the login."""
+        self._fetch("GET", f"{self.url}/api/overview", self.timeout, auth=lambda request: request)
+        if "RabbitMQ" not in self._http.challenge:
+            raise self.not_rabbitmq()
+
     def not_rabbitmq(self) -> ManagementError:
         """Return the error to raise when a response can't have come from RabbitMQ."""
         return ManagementError(

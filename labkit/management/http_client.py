@@ -51,6 +51,7 @@ class HttpClient:
 
     Attributes:
         retry_after: How many seconds the last response asked the client to wait, or 0.
+        challenge: The last response's ``WWW-Authenticate`` header, which names the server that asks for a login.
         redirected_to: The address that the last request was redirected to, if its login wasn't sent there, or "".
     """
 
@@ -58,6 +59,7 @@ class HttpClient:
         self.traffic = Traffic()
         self._session = _Session()
         self.retry_after = 0.0
+        self.challenge = ""
         self.redirected_to = ""
         if auth is not None and not auth[0]:
             self._session.auth = _BearerToken(auth[1])
@@ -100,6 +102,7 @@ class HttpClient:
         self.traffic.received += answer.raw.tell()
         self.traffic.decoded += len(answer.content)
         self.retry_after = _seconds_until(answer.headers.get("Retry-After", ""))
+        self.challenge = answer.headers.get("WWW-Authenticate", "")
         target = ""
         if answer.is_redirect:
             target = urljoin(answer.url, answer.headers["Location"])

@@ -189,6 +189,17 @@ def test_another_brokers_api_is_passed_over(tls_node, remote, behind_tls):
     assert other.requests
 
 
+def test_a_website_on_one_of_the_ports_does_not_get_the_login(tls_node, remote, behind_tls):
+    def answer(handler, number):
+        logins.append(handler.headers.get("Authorization"))
+        saying(401, b"Please log in")(handler, number)
+
+    logins = []
+    with Server(answer) as website:
+        assert remote(behind_tls(website), tls_node.management).management_url == https(tls_node.management)
+    assert logins == [None]
+
+
 def test_a_wrong_password_is_reported_as_such(tls_node, remote, closed):
     broker = remote(closed[0], tls_node.management, password="wrong")
     with management.of(broker) as api, pytest.raises(AccessRefusedError):

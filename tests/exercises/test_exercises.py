@@ -89,6 +89,8 @@ def test_a_wrong_type_or_signature_is_explained():
 
 def test_a_check_without_a_broker_raises_broker_down(monkeypatch):
     class Down:
+        kind = "node"
+
         def parameters(self, name):
             import pika
 

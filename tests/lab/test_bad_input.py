@@ -170,10 +170,10 @@ WITHOUT_A_BROKER = {
     "a listener that is no function": (worker(listener="print"), UsageError, "listener"),
     "seconds that are not a number": (worker(seconds_per_dot=math.nan), UsageError, "seconds_per_dot"),
     "a run saved in a missing directory": (
-        lambda b: Run("r", Ledger()).save(b.directory / "no" / "run"), SavedRunError, "written",
+        lambda b: Run("r", Ledger()).save(b.directory / "no" / "run"), SavedRunError, "Can't save",
     ),
-    "a run saved over a directory": (lambda b: Run("r", Ledger()).save(b.directory), SavedRunError, "written"),
-    "a run saved to None": (lambda b: Run("r", Ledger()).save(None), SavedRunError, "written"),
+    "a run saved over a directory": (lambda b: Run("r", Ledger()).save(b.directory), SavedRunError, "Can't save"),
+    "a run saved to None": (lambda b: Run("r", Ledger()).save(None), SavedRunError, "Can't save"),
     "a run with a value that JSON cannot store": (
         lambda b: Run("r", Ledger(), about={"x": object()}).save(b.directory / "run"), SavedRunError, "saved",
     ),
@@ -222,7 +222,7 @@ AT_ONCE = {
     "a port that is no number": (["worker", "--metrics-port", "http"], {}, 2, "'http' is not a port"),
     "a negative number of lines": (["broker", "logs", "--lines", "-3"], {}, 2, "--lines"),
     "too many tasks": (["compare", "--workload", "equal:count=99999999999"], {}, 2, "count"),
-    "a folder that cannot be created": (["compare", "--save", "/dev/null"], {}, 2, "can't be created"),
+    "a folder that cannot be created": (["compare", "--save", "/dev/null"], {}, 2, "/dev/null"),
     "an unknown broker to test with": (["test", "--brokers", "node,newest"], {}, 2, "newest"),
     "the home of an unknown user": (["broker", "status"], {"LABKIT_HOME": "~nobody-of-this-name/x"}, 1, "can't write"),
     "a file instead of a home": (["broker", "status"], {"LABKIT_HOME": __file__}, 1, "can't write"),

@@ -27,7 +27,7 @@ def is_task(body, content_type=None, *, from_lab=False, sentences=False):
         tasks.dots(1).body,
         tasks.timed(0.5).body,
         tasks.arithmetic("multiply", 1, 5).body,
-        tasks.job("send-email", {"user_id": 42}).body,
+        pytest.param(tasks.job("send-email", {"user_id": 42}).body, id="a job with a random ID"),
     ],
 )
 def test_any_program_can_publish_the_documented_tasks(body):

@@ -8,7 +8,7 @@ from pathlib import PurePath
 
 from labkit.teaching.site import api_reference
 
-PAGES_OUTSIDE_DOCS = ("SECURITY.md",)
+PAGES_OUTSIDE_DOCS = ("SECURITY.md", "CHANGELOG.md")
 SITE_FOLDERS = ("docs/", "notebooks/", f"{api_reference.FOLDER}/")
 # Code is matched too, so that something like handlers[kind](task) isn't taken for a link.
 CODE_OR_LINK = re.compile(
