@@ -11,9 +11,10 @@ import difflib
 import functools
 import inspect
 import math
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from numbers import Integral, Real
 from typing import Any, TypeVar, cast
+from urllib.parse import SplitResult, urlsplit
 
 from labkit.base.words import brief
 from labkit.errors import UnknownSettingError, UsageError
@@ -162,6 +163,19 @@ def setting_names(owner: str, names: Iterable[str], known: Collection[str], noun
             closest = difflib.get_close_matches(name, known, n=1)
             do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of these: {', '.join(known)}."
             raise UnknownSettingError(f"{owner} has no {noun} {name!r}.", do=do, field=name)
+
+
+def split_url(url: str, schemes: Sequence[str]) -> SplitResult | None:
+    """Return the parts of a URL; None if it's invalid, or if part of its password could be taken for the host."""
+    try:
+        parts = urlsplit(url)
+        # An unescaped "/", "?" or "#" in a password ends the host early, and leaves the "@" behind it.
+        is_cut = "@" in parts.path + parts.query + parts.fragment
+        if parts.scheme in schemes and parts.hostname and not is_cut and parts.port != 0:
+            return parts
+    except ValueError:  # its text may quote part of the password, so it isn't logged
+        return None
+    return None
 
 
 def known_settings(*passed_to: Callable[..., object]) -> Callable[[Function], Function]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Mapping
 from typing import Any
+from urllib.parse import quote
 
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError, ChannelClosedByBroker
@@ -15,14 +16,25 @@ from labkit.base.log import ignoring
 from labkit.base.words import as_text
 from labkit.brokers.broker import Broker
 from labkit.brokers.connection import closing, connect, explain
-from labkit.errors import ForeignQueueError, LabError
+from labkit.errors import AccessRefusedError, ForeignQueueError, LabError, ManagementError
+from labkit.management.policies import possible_definitions
 from labkit.management.topology import Topology
 
+GENERATED_NAME = "amq.gen-name"  # like those that the broker gives to queues
 DIRECT_REPLY_TO = "amq.rabbitmq.reply-to"  # https://www.rabbitmq.com/docs/direct-reply-to
-USE_ANOTHER_NAME = (
-    "Use a name that doesn't exist yet, or unset LABKIT_AMQP_URL to use the lab's own broker. If the {kind} is left"
-    " over from an earlier experiment, delete it in the management UI."
+USE_OWN_SPACE = (
+    "set LABKIT_VHOST to an empty virtual host, or unset LABKIT_AMQP_URL to use the lab's own broker"
 )
+USE_ANOTHER_NAME = (
+    f"Use a name that doesn't exist yet, {USE_OWN_SPACE}. If an earlier experiment left it behind, delete it in the"
+    " management UI."
+)
+
+
+def foreign_queue(queue: str) -> ForeignQueueError:
+    """Return the error for a queue that exists, but that the lab didn't create."""
+    what = f"The queue {queue!r} wasn't created by this lab, so the lab won't touch it."
+    return ForeignQueueError(what, do=USE_ANOTHER_NAME, queue=queue)
 
 
 class Ownership:
@@ -53,16 +65,16 @@ class Ownership:
             return
         # Another thread may create it while the broker is being asked.
         if self._exists(vhost, "queue", queue) and not self.has_queue(vhost, queue):
-            raise ForeignQueueError(
-                f"The queue {queue!r} wasn't created by this lab, so the lab won't touch it.",
-                do=USE_ANOTHER_NAME.format(kind="queue"),
-                queue=queue,
-            )
+            raise foreign_queue(queue)
 
-    def claim_queue(self, vhost: str, queue: str) -> None:
-        """Record a queue that is about to be created."""
-        if not self.has_queue(vhost, queue):
+    def claim_queue(self, vhost: str, queue: str, arguments: Mapping[str, Any] | None = None) -> None:
+        """Record a queue that is about to be created with these arguments. "" stands for one that the broker names."""
+        if vhost in self.vhosts:
+            return
+        if queue:
             self.check_queue(vhost, queue)
+        self.check_passing_on(vhost, "queue", queue or GENERATED_NAME, arguments or {})
+        if queue:
             self.queues.add((vhost, queue))
 
     def claim_exchange(self, vhost: str, exchange: str) -> None:
@@ -72,7 +84,7 @@ class Ownership:
         if self._exists(vhost, "exchange", exchange) and not self._has_exchange(vhost, exchange):
             raise ForeignQueueError(
                 f"The exchange {exchange!r} wasn't created by this lab, so the lab won't touch it.",
-                do=USE_ANOTHER_NAME.format(kind="exchange"),
+                do=USE_ANOTHER_NAME,
             )
         self.exchanges.add((vhost, exchange))
 
@@ -87,24 +99,43 @@ class Ownership:
             return
         if self._has_exchange(vhost, exchange):
             return
-        with management.of(self.broker.in_vhost(vhost)) as api:
+        with self._api(vhost) as api:
             topology = Topology(exchanges=api.exchange_list(), bindings=api.bindings())
         for queue in sorted(topology.reachable_queues(exchange)):
             if not self.has_queue(vhost, queue):
                 raise ForeignQueueError(
                     f"The exchange {exchange!r} leads to the queue {queue!r}, which wasn't created by this lab, so the"
                     " lab won't use it.",
-                    do=USE_ANOTHER_NAME.format(kind="queue"),
+                    do=USE_ANOTHER_NAME,
                     queue=queue,
                 )
 
-    def check_arguments(self, vhost: str, arguments: Mapping[str, Any]) -> None:
-        """Make sure that a queue or an exchange with these arguments passes nothing on to anybody else's queue."""
-        for prefix in ("x-", ""):  # a policy has the same keys without the prefix
-            if (exchange := arguments.get(f"{prefix}dead-letter-exchange")) is not None:
-                key = arguments.get(f"{prefix}dead-letter-routing-key")
-                self.check_route(vhost, as_text(exchange), as_text(key))
-        self.check_route(vhost, as_text(arguments.get("alternate-exchange")))
+    def check_passing_on(self, vhost: str, kind: str, name: str, arguments: Mapping[str, Any]) -> None:
+        """Make sure that a "queue" or an "exchange" passes no message on to anybody else's queue.
+
+        Its ``arguments`` can make it do that, as can a policy that matches its name.
+        """
+        if vhost in self.vhosts:
+            return
+        given = {key.removeprefix("x-"): value for key, value in arguments.items()}
+        self._check_settings(vhost, given)
+        with self._api(vhost) as api:
+            policies = api.get(f"policies/{quote(vhost, safe='')}")
+        for definition in possible_definitions(kind, name, as_text(given.get("queue-type")), policies):
+            try:
+                self._check_settings(vhost, definition | given)  # an argument takes precedence
+            except ForeignQueueError as error:
+                raise ForeignQueueError(
+                    f"A policy would pass messages from the {kind} {name!r} on to the queue {error.queue!r}, which"
+                    " wasn't created by this lab.",
+                    do=f"Use a name that the policy doesn't match, {USE_OWN_SPACE}.",
+                    queue=error.queue,
+                ) from error
+
+    def _check_settings(self, vhost: str, settings: Mapping[str, Any]) -> None:
+        if (exchange := settings.get("dead-letter-exchange")) is not None:
+            self.check_route(vhost, as_text(exchange), as_text(settings.get("dead-letter-routing-key")))
+        self.check_route(vhost, as_text(settings.get("alternate-exchange")))
 
     def delete_created(self) -> None:
         """Delete the recorded queues, and the recorded exchanges that nobody else uses. Errors are only logged."""
@@ -132,6 +163,15 @@ class Ownership:
                 # "not found" as well, but with another text.
                 return error.reply_code != NOT_FOUND or f"no {kind} '" not in error.reply_text
         return True
+
+    @contextlib.contextmanager
+    def _api(self, vhost: str) -> Iterator[management.Management]:
+        try:
+            with management.of(self.broker.in_vhost(vhost)) as api:
+                yield api
+        except (AccessRefusedError, ManagementError) as error:
+            what = f"The lab can't check whether its messages would reach somebody else's queue. {error.what}"
+            raise ManagementError(what, do=error.do) from error
 
     @contextlib.contextmanager
     def _channel(self, vhost: str) -> Iterator[BlockingChannel]:

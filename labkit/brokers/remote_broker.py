@@ -10,6 +10,7 @@ from dataclasses import replace
 from urllib.parse import SplitResult, quote, unquote, urlsplit, urlunsplit
 
 from labkit.base.ca_file import authority, trusting
+from labkit.base.checks import split_url
 from labkit.base.log import ignoring
 from labkit.brokers import usual_ports
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback, Status, endpoint
@@ -271,14 +272,11 @@ def _split(urls: str | None) -> list[str | None]:
 
 def _parse(url: str, variable: str, schemes: tuple[str, ...], example: str) -> SplitResult:
     """Return the parts of ``url``. Raises UsageError, without the URL in its message: it may have a password."""
-    try:
-        parts = urlsplit(url)
-        valid = parts.scheme in schemes and bool(parts.hostname) and (parts.port is None or parts.port > 0)
-    except ValueError:
-        valid = False
-    if not valid:
+    parts = split_url(url, schemes)
+    if parts is None:
         raise UsageError(
             f"{variable} is not a valid URL that starts with {' or '.join(f'{each}://' for each in schemes)}.",
-            do=f"Use the form {example}.",
+            do=f"Use the form {example}. Percent-encode any special characters in the password, such as"
+            " %2F for a slash.",
         )
     return parts

@@ -18,6 +18,7 @@ from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.waiting import wait_until
 from labkit.brokers.connection import connect, cut, explain
+from labkit.brokers.ownership import foreign_queue
 from labkit.errors import (
     AccessRefusedError,
     BrokerDownError,
@@ -210,12 +211,10 @@ class LabSession:
     def declare(self, queue: str, arguments: Mapping[str, Any], *, durable: bool = True) -> None:
         """Declare an empty queue; one of this name that the lab has declared is deleted first."""
         with self.reuse_connections():
-            self.ownership.check_arguments(self.broker.vhost, arguments)
             self.delete(valid_queue_name(queue))
+            self.ownership.claim_queue(self.broker.vhost, queue, arguments)
             # The queue is the lab's even if an interrupt comes before the broker's reply.
             self.declared[queue] = time.monotonic()
-            if not self.vhost.is_own:
-                self.ownership.queues.add((self.broker.vhost, queue))
             with self.channel() as channel:
                 channel.queue_declare(queue, durable=durable, arguments=dict(arguments))
         self.declared[queue] = time.monotonic()
@@ -238,12 +237,7 @@ class LabSession:
             return
         with ignoring(QueueMissingError):
             self.depth(queue)
-            raise ForeignQueueError(
-                f"A queue named {queue!r} already exists, and this lab didn't declare it.",
-                do="If you don't need its messages, delete the queue in the management UI. Otherwise, choose"
-                " another name.",
-                queue=queue,
-            )
+            raise foreign_queue(queue)
 
     def set_policy(self, name: str, queue: str, definition: Mapping[str, object]) -> str:
         """Apply a policy to one queue and return its name. It takes effect a moment later."""
@@ -252,7 +246,7 @@ class LabSession:
         checks.mapping("definition", definition)
         self.depth(queue)  # QueueMissingError if there is no such queue
         self.check_ours(queue)
-        self.ownership.check_arguments(self.broker.vhost, definition)
+        self.ownership.check_passing_on(self.broker.vhost, "queue", queue, definition)
         self._claim_policy(name)
         self.management.set_policy(name, pattern, definition)
         return name

@@ -56,9 +56,18 @@ def policy_for(queue: Row, policies: Iterable[Row]) -> dict[str, Any]:
     return object_at(winner, "definition")
 
 
+def possible_definitions(kind: str, name: str, queue_type: str, policies: list[Row]) -> list[dict[str, Any]]:
+    """Return the definitions that may apply to a new "queue" or "exchange". ``queue_type`` is "" if it's unknown."""
+    if kind == "exchange":
+        return [policy_for({"name": name, "type": kind}, policies)]
+    types = [queue_type] if queue_type else ["classic", "quorum"]
+    return [policy_for({"name": name, "type": each}, policies) for each in types]
+
+
 def _applies(policy: Row, queue: Row) -> bool:
     queue_type = string_at(queue, "type") or "classic"
-    if string_at(policy, "apply-to") not in ("all", "queues", APPLY_TO.get(queue_type)):
+    kinds = ("exchanges",) if queue_type == "exchange" else ("queues", APPLY_TO.get(queue_type))
+    if string_at(policy, "apply-to") not in ("all", *kinds):
         return False
     if object_at(policy, "definition").keys() & UNSUPPORTED_KEYS.get(queue_type, set()):
         return False

@@ -221,7 +221,7 @@ class QueueGuard:
         elif isinstance(method, spec.Exchange.Delete):
             yield self._check(ownership.claim_exchange, method.exchange)
         elif not method.passive:
-            yield self._check(ownership.check_arguments, method.arguments or {})
+            yield self._check(ownership.check_passing_on, "exchange", method.exchange, method.arguments or {})
             yield self._check(self._claim_exchange_if_new, method.exchange)
 
     def _declaration(self, channel: int, method: Any) -> Iterator[Check]:
@@ -230,9 +230,7 @@ class QueueGuard:
         if not method.nowait:
             self._declaring[channel].append(not method.queue and not method.passive)
         if not method.passive:
-            yield self._check(self._ownership.check_arguments, method.arguments or {})
-            if method.queue:
-                yield self._check(self._ownership.claim_queue, method.queue)
+            yield self._check(self._ownership.claim_queue, as_text(method.queue), method.arguments)
 
     def _queue(self, channel: int, name: object) -> Iterator[Check]:
         queue = as_text(name) or self._last_declared.get(channel)

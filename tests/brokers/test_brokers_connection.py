@@ -28,6 +28,7 @@ from labkit.errors import (
     PortTakenError,
     QueueMismatchError,
     QueueMissingError,
+    UsageError,
     VirtualHostError,
 )
 from labkit.lab import survival
@@ -302,3 +303,10 @@ def test_other_value_errors_are_not_blamed_on_the_broker(
     with pytest.raises(ValueError) as caught:
         brokers.connect(pika.ConnectionParameters("127.0.0.1", free_port()))
     assert caught.value is error
+
+
+@pytest.mark.parametrize("password", ["Dev@Otter/42q", "Dev@Otter?42q", "Dev@Otter#42q", "4242/Otter"])
+def test_part_of_an_unescaped_password_is_never_taken_for_the_host(password):
+    with pytest.raises(UsageError, match="%2F") as caught:
+        RemoteBroker(f"amqp://dev:{password}@127.0.0.1/%2F")
+    assert "otter" not in str(caught.value).lower()

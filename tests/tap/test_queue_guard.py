@@ -93,6 +93,29 @@ def test_every_way_to_touch_a_foreign_queue_is_refused_by_name(guest):
     assert guest.depth("mine") == (0, 0)
 
 
+def test_a_policy_cannot_pass_the_labs_messages_on_to_a_foreign_queue(guest, broker):
+    policies = {
+        "queues": {"dead-letter-exchange": "", "dead-letter-routing-key": "orders"},
+        "exchanges": {"alternate-exchange": "shop"},
+    }
+    with management.of(broker) as api:
+        for kind, definition in policies.items():
+            api.put(
+                f"policies/company/for-{kind}",
+                {"pattern": "^jobs", "apply-to": kind, "definition": definition},
+            )
+    for act in (guest.queue, guest.name):
+        with pytest.raises(ForeignQueueError, match=r"'jobs'.*'orders'"):
+            act("jobs")
+    for method in ("queue_declare", "exchange_declare"):
+        channel = pika.BlockingConnection(guest.tap().parameters).channel()
+        with pytest.raises(AMQPConnectionError, match=r"403.*'jobs'.*'orders'"):
+            getattr(channel, method)("jobs", durable=True)
+    guest.begin()
+    own_dead_letters = DEAD_LETTERS | {"x-dead-letter-routing-key": guest.queue("failed")}
+    assert guest.depth(guest.queue("jobs", arguments=own_dead_letters)) == (0, 0)
+
+
 def test_a_foreign_exchange_is_not_deleted_even_if_its_name_is_reserved(guest):
     guest.name("unused")
     with pytest.raises(AMQPConnectionError, match="403.*'unused'"):

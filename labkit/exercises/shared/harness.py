@@ -165,7 +165,7 @@ class FunctionTrial:
         """Return a name that no other queue has; if a queue of this name exists at the end, it is deleted."""
         self._queues.names.append(f"lab.check.{owner()}.{short}-{token_hex(3)}")
         if self._ownership is not None:
-            self._ownership.queues.add((self._ownership.broker.vhost, self._queues.names[-1]))
+            self._ownership.claim_queue(self._ownership.broker.vhost, self._queues.names[-1])
         return self._queues.names[-1]
 
     def queue(self, short: str = "tasks", **arguments: Any) -> str:

@@ -11,6 +11,7 @@ import re
 from urllib.parse import SplitResult, parse_qs, unquote, urlsplit, urlunsplit
 
 from labkit import brokers, management
+from labkit.base.checks import split_url
 from labkit.base.log import ignoring
 from labkit.brokers.usual_ports import AMQP_PORTS
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, UsageError
@@ -60,14 +61,8 @@ def _split(urls: str) -> list[str]:
 
 
 def _parse(url: str, schemes: tuple[str, str]) -> SplitResult:
-    with ignoring(ValueError):
-        parts = urlsplit(url)
-        # An unescaped "/", "?" or "#" in a password ends the host early, and leaves the "@" behind it.
-        is_cut = "@" in parts.path + parts.query + parts.fragment
-        # Reading an invalid port raises an error that quotes it, and it may be part of a password.
-        has_port = re.fullmatch(r"(\[.*\]|[^:]*)(:\d+)?", parts.netloc.rpartition("@")[2])
-        if parts.scheme in schemes and parts.hostname and not is_cut and has_port and parts.port != 0:
-            return parts
+    if parts := split_url(url, schemes):
+        return parts
     if "amqp" in schemes:
         raise UsageError("LABKIT_AMQP_URL is not a valid URL.", do="Fix it or unset it.", field="url")
     raise UsageError(

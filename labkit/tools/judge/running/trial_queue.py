@@ -93,8 +93,7 @@ class TrialQueue:
 
     def _claim(self, name: str) -> None:
         """Make this queue the trial's, to be deleted with it. Raises ForeignQueueError if it's somebody else's."""
-        self.ownership.check_arguments(self.broker.vhost, self._arguments)
-        self.ownership.claim_queue(self.broker.vhost, name)
+        self.ownership.claim_queue(self.broker.vhost, name, self._arguments)
         self._queues.names.append(name)
 
     def settings(self, declared: Queue | None) -> Queue:
@@ -143,7 +142,7 @@ def _open_vhost(broker: Broker, trial: str) -> virtual_host.SharedVirtualHost:
     while True:
         try:
             return virtual_host.open_vhost(broker, f"{VHOST_PREFIX}{trial}", like_ordinary=True)
-        except ManagementError:  # the API is off
+        except ManagementError:  # the checks for somebody else's queues then say what's wrong
             logger.debug("Falling back to a shared virtual host", exc_info=True)
             return virtual_host.SharedVirtualHost(broker)
         except UsageError:
