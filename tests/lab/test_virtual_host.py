@@ -151,8 +151,9 @@ def test_users_and_virtual_hosts_that_only_have_a_labs_name_are_left_alone(broke
                     lab.vhost("orders")
                 with pytest.raises(UsageError, match="lab-eu.alice"):
                     lab.user("alice", lab.broker.vhost)
+                queue_type = api.get("vhosts/lab-eu").get("default_queue_type")
                 lab.user("bob", lab.vhost("shop"))
-                assert api.get("vhosts/lab-eu").get("default_queue_type", "classic") == "classic"
+                assert api.get("vhosts/lab-eu").get("default_queue_type") == queue_type
             assert api.tenants("vhosts", "lab-eu") == ["lab-eu.orders"]
             assert api.tenants("users", "lab-eu") == ["lab-eu.alice"]
             assert api.get("users/lab-eu.alice") == before

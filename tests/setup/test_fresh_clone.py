@@ -122,7 +122,9 @@ def test_one_command_installs_everything_and_opens_the_first_notebook(running):
 
 @pytest.mark.skipif(not conda_forge.has_rabbitmq(), reason="conda-forge has no RabbitMQ for this system.")
 def test_the_broker_is_a_current_rabbitmq(running):
-    password = Path(running.wait_for(r"the password is in (.+)")[1].strip()).read_text(encoding="ascii")
+    password = Path(re.search(r"the password is in (.+)", running.output)[1].strip()).read_text(
+        encoding="ascii"
+    )
     assert password not in running.output
 
     def ask():  # RabbitMQ answers with an error for a moment after its start
