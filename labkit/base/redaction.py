@@ -27,11 +27,13 @@ _URL_LOGIN = re.compile(
 )
 _NAME_PARTS = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
 _SECRET_NAME = re.compile(
-    r"(password|passwd|passphrase|secret|token|credential)s?\b|\bpass\b|.\bpwd\b|(api|secret|access|private) ?key\b"
+    r"(password|passwd|passphrase|secret|token|credential)s?\b|\bpass\b|.\bpwd\b"
+    r"| key\b|(api|secret|access|private)key\b"
 )
 # Names such as --password-file and --max-tokens only mention a secret.
 _HARMLESS_NAME = re.compile(
     r"^(no|max)\b|\b(file|path|dir|directory|stdin|limit|ttl|timeout|queue|name|type|url)$"
+    r"|(routing|binding|partition|shard|hash|group|sort|cache|primary|idempotency|public) ?key$"
 )
 _OPTION = re.compile(r"-[\w.-]+")
 _ASSIGNED_NAME = re.compile(r"(?<![\w.-])([\w.-]+)=")

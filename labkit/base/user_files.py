@@ -245,7 +245,7 @@ def _refuse_others(
     if set(others) <= ownership.recorded().keys():
         reason = f"{place} {has} changed since the lab saved {it}"
     else:
-        reason = f"the lab has no record of saving {it} there"
+        reason = f"the lab has no record of saving {it} there for this kind of result"
     raise SaveError(
         f"Can't save the {kind.noun}: {paths} would be overwritten, and {reason}.",
         do=f"Choose another {'folder' if kind.has_folder else 'file name'}, or move or delete {place}.",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import Any
 
@@ -230,7 +230,7 @@ class QueueGuard:
         if not method.nowait:
             self._declaring[channel].append(not method.queue and not method.passive)
         if not method.passive:
-            yield self._check(self._ownership.claim_queue, as_text(method.queue), method.arguments)
+            yield self._check(self._claim_queue_if_new, as_text(method.queue), method.arguments)
 
     def _queue(self, channel: int, name: object) -> Iterator[Check]:
         queue = as_text(name) or self._last_declared.get(channel)
@@ -242,6 +242,13 @@ class QueueGuard:
         if route not in self._checked_routes:
             self._checked_routes.add(route)
             yield self._check(self._ownership.check_route, *route)
+
+    def _claim_queue_if_new(self, vhost: str, queue: str, arguments: Mapping[str, Any] | None) -> None:
+        try:
+            self._ownership.claim_queue(vhost, queue, arguments)
+        except ForeignQueueError as error:
+            if error.queue != queue:  # otherwise it exists, and declaring it again changes nothing
+                raise
 
     def _claim_exchange_if_new(self, vhost: str, exchange: str) -> None:
         with ignoring(ForeignQueueError):  # declaring it again changes nothing

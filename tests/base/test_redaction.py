@@ -20,7 +20,7 @@ from labkit.base.words import split_words
         "run --password=X {queue}",
         "run  --password X 'a b'",
         "run --db-pass X --apiKey X --pwd X",
-        "env TOKEN=X PGPASSWORD=X MYSQL_PWD=X SECRET_KEY_BASE=X run",
+        "env TOKEN=X PGPASSWORD=X MYSQL_PWD=X SECRET_KEY_BASE=X STRIPE_KEY=X run",
         "java -Dspring.rabbitmq.password=X Worker",
         "docker run -e TOKEN=X --env=TOKEN=X image",
         "run --url=amqp://ada:X@a:5672,amqp://ada:X@b/%2F",

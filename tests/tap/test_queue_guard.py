@@ -62,7 +62,9 @@ REQUESTS = {
     "consume": lambda channel: channel.basic_consume("orders", ignore, auto_ack=True),
     "get": lambda channel: channel.basic_get("orders", auto_ack=True),
     "get without a name": take_the_last_declared,
-    "declare": lambda channel: channel.queue_declare("orders", durable=True),
+    "declare and purge": lambda channel: channel.queue_purge(
+        channel.queue_declare("orders", durable=True).method.queue
+    ),
     "purge": lambda channel: channel.queue_purge("orders"),
     "delete": lambda channel: channel.queue_delete("orders"),
     "publish": lambda channel: channel.basic_publish("", "orders", b"2"),

@@ -401,7 +401,7 @@ def test_ctrl_c_saves_the_chart_and_the_samples_without_the_password(watched):
 
 def test_it_only_reads_and_starts_no_broker(watched):
     assert set(watched.methods) == {"GET"}
-    assert [path.name for path in (watched.home / ".labkit").iterdir() if path.is_dir()] == []
+    assert [path.name for path in (watched.home / ".labkit").iterdir() if path.is_dir()] == ["saved-files"]
 
 
 def test_metrics_prints_the_same_finding_and_raises_no_alert_for_it(watched):

@@ -1,5 +1,6 @@
 """How the judge is called, and what it prints; ``test_workers.py`` tests its verdicts."""
 
+import contextlib
 import json
 import sys
 from dataclasses import replace
@@ -13,7 +14,7 @@ from labkit import brokers, management
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.commands.cli import main
 from labkit.commands.tools import judge_command
-from labkit.errors import UsageError
+from labkit.errors import ForeignQueueError, UsageError
 from labkit.judge import TRIALS, Finding, Judgement, Verdict, judge
 from labkit.tools.judge import trial_schedule
 from labkit.tools.judge.judged_program.program_arguments import program_name, split_command
@@ -200,8 +201,9 @@ def test_without_virtual_hosts_a_fixed_queue_is_used_and_deleted_only_if_it_is_n
         if exists:
             connection.channel().queue_declare("mails", durable=True)
         before = {queue.name for queue in api.queues()}
-        found = judge(program(lines), ["works", "cancelled"], broker=own_user, on_progress=str)
-        assert found.passed is not exists, found
+        with pytest.raises(ForeignQueueError, match="'mails'") if exists else contextlib.nullcontext():
+            found = judge(program(lines), ["works", "cancelled"], broker=own_user, on_progress=str)
+            assert found.passed, found
         assert {queue.name for queue in api.queues()} == before
 
 
