@@ -212,9 +212,12 @@ class ApiClient:
 
     def check_server(self) -> None:
         """Raise ManagementError unless the server introduces itself as RabbitMQ. This doesn't send the login."""
-        self._fetch("GET", f"{self.url}/api/overview", self.timeout, auth=lambda request: request)
-        if "RabbitMQ" not in self._http.challenge:
-            raise self.not_rabbitmq()
+        answer = self._fetch("GET", f"{self.url}/api/overview", self.timeout, auth=lambda request: request)
+        if "RabbitMQ" in self._http.challenge:
+            return
+        if self._http.redirected_to:
+            self._content(*answer)  # its error names the other address
+        raise self.not_rabbitmq()
 
     def not_rabbitmq(self) -> ManagementError:
         """Return the error to raise when a response can't have come from RabbitMQ."""

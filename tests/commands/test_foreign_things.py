@@ -32,7 +32,7 @@ FILES = (
 WORKER = """\
 import os, sys, time, pika
 print("connecting to", os.environ["AMQP_URL"])
-channel = pika.Connection(pika.URLParameters(os.environ["AMQP_URL"])).channel()
+channel = pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"])).channel()
 if "--crash" in sys.argv:
     raise RuntimeError(os.environ["AMQP_URL"])
 queue = sys.argv[-1] if "--obey" in sys.argv else "task_queue"
@@ -214,7 +214,7 @@ def python_calls(capsys):
             lambda: results.to_csv("table.csv"),
             lambda: compare.save(results, "out"),
             lambda: compare.study(strategies, workload, seeds=2).save("out"),
-            lambda: plan(workload, workers=[1]).to_csv("table.csv"),
+            lambda: plan(tasks.read(ROOT / "docs" / "jobs.csv"), workers=[4]).to_csv("table.csv"),
             lambda: watch_queue("task_queue", seconds=1, save="out"),
         ]
         for number, call in enumerate(refused):

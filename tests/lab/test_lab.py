@@ -369,8 +369,8 @@ def test_a_notebooks_connection_stays_open_between_cells_because_it_has_no_heart
     connection.close()
 
 
-def test_close_deletes_a_queue_that_a_cell_declared_with_a_name_of_the_lab(broker, monkeypatch):
-    monkeypatch.setenv("LABKIT_VHOST", broker.vhost)  # a virtual host of the lab's own is deleted as a whole
+def test_close_deletes_a_queue_that_a_cell_declared_with_a_name_of_the_lab(own_user):
+    broker = own_user  # a virtual host of the lab's own would be deleted as a whole
     with (
         Lab("cell", broker=broker, progress=False, on_progress=lambda _: None) as lab,
         lab.channel() as channel,

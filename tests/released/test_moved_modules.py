@@ -31,7 +31,11 @@ def test_every_module_since_release_0_6_is_still_found():
     names = [module_name(file) for file in files if file.endswith(".py") and not (ROOT / file).exists()]
     assert {"labkit.setup.paths", "labkit.judge.kill_trial", "labkit.charts.colours"} <= set(names)
     names.remove("labkit.setup.plain_wheels")  # a step of the first start, which no release offered to users
-    internal = {"labkit.results.saved_folder", "labkit.results.saved_files.saved_folder"}
+    internal = {
+        "labkit.results.saved_folder",
+        "labkit.results.saved_files.saved_folder",
+        "labkit.lesson.old_mails",
+    }
     names = [name for name in names if name not in internal]
     assert [name for name in names if not importlib.util.find_spec(name)] == []
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+from concurrent.futures import ThreadPoolExecutor
 
 import pika
 import pytest
@@ -201,7 +202,8 @@ def test_exactly_the_bytes_before_a_refused_request_pass_however_they_are_split(
         while others := asyncio.all_tasks() - {asyncio.current_task()}:
             await asyncio.wait(others)
 
-    asyncio.run(feed())
+    with ThreadPoolExecutor(1) as thread:  # a browser test may have left an event loop running in this one
+        thread.submit(asyncio.run, feed()).result()
     allowed = 2 + [*queues, "theirs"].index("theirs")
     assert b"".join(sent) == b"".join(pieces[:allowed])
     assert len(refused) == ("theirs" in queues)
