@@ -12,7 +12,7 @@ from pika import spec
 
 from labkit.base.log import ignoring
 from labkit.base.words import as_text
-from labkit.brokers.ownership import Ownership
+from labkit.brokers.ownership import Ownership, foreign_queue
 from labkit.errors import ForeignQueueError, LabError, UsageError
 from labkit.tap.amqp_frames import (
     CONTENT,
@@ -41,6 +41,7 @@ _METHODS: dict[bytes, Any] = {
     for method in (*_QUEUE_USES, *_QUEUE_BINDINGS, *_EXCHANGE_BINDINGS, *_OTHERS)
 }
 _CHANNEL_OPEN_OK = spec.Channel.OpenOk.INDEX.to_bytes(4, "big")
+_CHANNEL_CLOSE = spec.Channel.Close.INDEX.to_bytes(4, "big")
 _DECLARE_OK = spec.Queue.DeclareOk.INDEX.to_bytes(4, "big")
 # They add routing keys to a message: https://www.rabbitmq.com/docs/sender-selected
 _COPY_HEADERS = ("CC", "BCC")
@@ -80,6 +81,9 @@ class QueueGuard:
         self._last_declared: dict[int, str] = {}  # by channel: the queue that an empty name stands for
         # By channel, for each declaration that awaits its reply: True if the broker chooses the name.
         self._declaring: defaultdict[int, deque[bool]] = defaultdict(deque)
+        self._redeclaring: dict[
+            int, str
+        ] = {}  # by channel: a foreign queue whose declaration awaits its reply
         self._to_default_exchange: set[int] = set()  # the channels whose latest message goes there
         self._checked_routes: set[tuple[str, str]] = set()
 
@@ -111,6 +115,11 @@ class QueueGuard:
                     self._note_reply(channel, payload)
 
     def _note_reply(self, channel: int, payload: bytes) -> None:
+        if payload[:4] in (_DECLARE_OK, _CHANNEL_CLOSE):
+            foreign = self._redeclaring.pop(channel, None)
+            if foreign and payload[:4] == _CHANNEL_CLOSE:
+                # The broker only says that the arguments differ, but the real problem is whose queue it is.
+                self._ownership.add_refusal(foreign_queue(foreign))
         declaring = self._declaring[channel]
         if payload[:4] == _CHANNEL_OPEN_OK:
             declaring.clear()  # an earlier channel with this number was closed instead of answered
@@ -230,7 +239,7 @@ class QueueGuard:
         if not method.nowait:
             self._declaring[channel].append(not method.queue and not method.passive)
         if not method.passive:
-            yield self._check(self._claim_queue_if_new, as_text(method.queue), method.arguments)
+            yield self._check(self._claim_queue_if_new, channel, as_text(method.queue), method.arguments)
 
     def _queue(self, channel: int, name: object) -> Iterator[Check]:
         queue = as_text(name) or self._last_declared.get(channel)
@@ -243,12 +252,15 @@ class QueueGuard:
             self._checked_routes.add(route)
             yield self._check(self._ownership.check_route, *route)
 
-    def _claim_queue_if_new(self, vhost: str, queue: str, arguments: Mapping[str, Any] | None) -> None:
+    def _claim_queue_if_new(
+        self, vhost: str, channel: int, queue: str, arguments: Mapping[str, Any] | None
+    ) -> None:
         try:
             self._ownership.claim_queue(vhost, queue, arguments)
         except ForeignQueueError as error:
             if error.queue != queue:  # otherwise it exists, and declaring it again changes nothing
                 raise
+            self._redeclaring[channel] = queue
 
     def _claim_exchange_if_new(self, vhost: str, exchange: str) -> None:
         with ignoring(ForeignQueueError):  # declaring it again changes nothing

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from pika import frame, spec
-from pika.exceptions import AMQPConnectionError
+from pika.exceptions import AMQPConnectionError, ChannelClosedByBroker
 
 from labkit import Lab, management, tasks
 from labkit.brokers.ownership import Ownership
@@ -117,6 +117,19 @@ def test_a_policy_cannot_pass_the_labs_messages_on_to_a_foreign_queue(guest, bro
     guest.begin()
     own_dead_letters = DEAD_LETTERS | {"x-dead-letter-routing-key": guest.queue("failed")}
     assert guest.depth(guest.queue("jobs", arguments=own_dead_letters)) == (0, 0)
+
+
+def test_redeclaring_a_foreign_queue_is_an_error_only_if_the_arguments_differ(guest):
+    with pika.BlockingConnection(guest.tap().parameters) as connection:
+        channel = connection.channel()
+        channel.queue_declare("orders", durable=True)
+        with pytest.raises(ChannelClosedByBroker, match="404"):
+            channel.basic_get("missing")
+        guest._session.ownership.raise_refusal()
+        with pytest.raises(ChannelClosedByBroker, match="406"):
+            connection.channel().queue_declare("orders", durable=True, arguments={"x-max-length": 1})
+    with pytest.raises(ForeignQueueError, match="'orders'"):
+        guest.finish()
 
 
 def test_a_foreign_exchange_is_not_deleted_even_if_its_name_is_reserved(guest):
