@@ -190,8 +190,6 @@ def _has_played_out(experiment: Experiment, stall: Stall, timeout: float | None)
         return False
     if probes.first_error() and not probes.work.is_in_callback():
         return True
-    if probes.warn_if_acks_are_forgotten():
-        return True
     if timeout is not None:
         return False
     return stall.exceeds(STALL_TIMEOUT) or bool(describe_loop(experiment.ledger, ENDLESS_REQUEUES))
@@ -203,9 +201,8 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
     A paused worker counts as long as it may hold one of them. If no task is left, another worker has finished
     what the paused one holds.
     """
-    records = experiment.ledger.worker_records().values()
-    if left > 0 and any(record.foreign and record.held for record in records):
-        return True  # a client behind a tap holds a task
+    if left > 0 and experiment.programs.holds_work():
+        return True
     if experiment.programs.probes.work.is_busy():
         return True
     if any(_has_messages(session, queue) for queue in experiment.delay_queues):

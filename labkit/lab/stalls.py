@@ -11,7 +11,7 @@ from pathlib import Path
 from labkit.base.words import MAX_NAMED, duration, plural
 from labkit.clients.worker import Worker
 from labkit.ledger import Kind, Ledger, Outcome, WorkerRecord
-from labkit.programs.probe.sitecustomize import current_frames
+from labkit.programs.probe.threads import current_frames
 from labkit.programs.program_launcher import Programs
 from labkit.programs.tracebacks import LIBRARIES
 

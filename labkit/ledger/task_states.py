@@ -324,9 +324,11 @@ class TaskStates:
         """Apply the answer of a foreign worker; other events of its work are not evidence."""
         if kind == _ACKNOWLEDGED:
             state = DONE
-            self.times_done[one.task] = min(MAX_TIMES_DONE, self.times_done[one.task] + 1)
             worker.acknowledged += 1
-            worker.done += 1
+            # A probe may have seen it finish before losing sight of the worker.
+            if one.result != _FINISHED:
+                self.times_done[one.task] = min(MAX_TIMES_DONE, self.times_done[one.task] + 1)
+                worker.done += 1
             worker.last_done = at
             worker.recent_acks.append((key, one))
         elif kind in _STATE_AFTER_NACK:

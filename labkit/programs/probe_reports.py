@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import threading
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -25,8 +25,9 @@ class ProbeReports:
         first: The first report of each kind.
         work: The reports about deliveries, oldest first. Whoever records them removes them.
         consumers: The tags of the consumers that the program has asked for, and that no tap has seen yet.
-        queues: The queues that the program has asked to subscribe to, in any way.
-        idle: The latest report that the program only waits for deliveries, or None while it does anything else.
+        queues: How often the program has asked to subscribe to each queue, in any way.
+        idle: How the program's threads are waiting, as ``Activity`` values. Empty while any of them may be working.
+        unanswered: How many deliveries an idle program hasn't answered.
         lines: The lines of the script that were running at the last look.
         rejections: The reports of the rejections that came before the program's first ack.
     """
@@ -37,8 +38,9 @@ class ProbeReports:
         self.first: dict[str, Report] = {}
         self.work: deque[Report] = deque()
         self.consumers: set[str] = set()
-        self.queues: set[str] = set()
-        self.idle: Report | None = None
+        self.queues: Counter[str] = Counter()
+        self.idle: list[str] = []
+        self.unanswered = 0
         self.lines: list[int] = []
         self.rejections: list[Report] = []
         self._bytes_read = 0
@@ -72,9 +74,10 @@ class ProbeReports:
         elif kind == "subscribing":
             self.consumers.add(report["consumer"])
         elif kind == "consuming":
-            self.queues.add(report["queue"])
+            self.queues[report["queue"]] += 1
         elif kind == "position":
             self.lines = report["lines"]
-            self.idle = report if report["is_idle"] else None
+            self.idle = report["idle"]
+            self.unanswered = report["unanswered"]
         elif kind == "rejected":
             self.rejections.append(report)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
-from labkit.ledger.notices import NoticeKind
+from labkit.ledger.notices import NORMAL_EXIT, NoticeKind
+from labkit.programs.probe_reports import MAX_ERROR_LENGTH
 from labkit.programs.program import Program
 from labkit.programs.surroundings import Taps
 from labkit.programs.tracebacks import last_traceback
@@ -31,18 +32,23 @@ class ProgramActions:
         program.on_signal = self._record_signal
         program.on_freeze = self._record_freeze
 
-    def record_state(self, program: Program) -> None:
-        """Record it if a program has failed by itself, or is still publishing. Call this when the run ends."""
+    def record_state(self, program: Program, *, is_worker: bool) -> None:
+        """Record it if a program has failed, a worker has exited by itself, or a producer is still publishing.
+
+        Call this when the run ends.
+        """
         if program in self._ended_by_lab:
             return
         if status := program.exit_code:
             traceback = last_traceback(program.output)
-            detail = f"exit status {status}" if traceback is None else traceback.short_name
+            detail = f"exit status {status}" if traceback is None else traceback.last_line[:MAX_ERROR_LENGTH]
             self._ledger.record_notice(NoticeKind.EXITED, program.name, detail)
+        elif status == 0 and (is_worker or program.name in self._ledger.workers):
+            self._ledger.record_notice(NoticeKind.EXITED, program.name, NORMAL_EXIT)
         elif status is None:
             connections = [connection for tap in self._taps for connection in tap.connections_of(program)]
-            is_worker = any(connection.consumers or connection.delivered for connection in connections)
-            if not is_worker and any(connection.published for connection in connections):
+            receives = any(connection.consumers or connection.delivered for connection in connections)
+            if not receives and any(connection.published for connection in connections):
                 self._ledger.record_notice(NoticeKind.STILL_PUBLISHING, program.name)
 
     def _worker_names(self, program: Program) -> list[str]:

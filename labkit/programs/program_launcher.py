@@ -144,6 +144,17 @@ class Programs:
             end(list(self.by_name.values()))
             raise
 
+    def holds_work(self) -> bool:
+        """Return True if a client whose work the lab can't see holds a task, unless it's known to be idle."""
+        records = self._ledger.worker_records().values()
+        held = {record.name: len(record.held) for record in records if record.foreign and record.held}
+        for program, unanswered in self.probes.stalled_programs().items() if held else ():
+            names = {client.name for tap in self._taps for client in tap.connections_of(program)}
+            # If the tap has passed on more deliveries than that, the probe's report is out of date.
+            if sum(held.get(name, 0) for name in names) <= unanswered:
+                held = {name: count for name, count in held.items() if name not in names}
+        return bool(held)
+
     # --- the end -----------------------------------------------------------------------------
 
     def record_ending(self) -> None:
@@ -151,7 +162,7 @@ class Programs:
         self.probes.work.abandon(self.launched)
         self.probes.record_notices()
         for program in self.launched:
-            self._actions.record_state(program)
+            self._actions.record_state(program, is_worker=self.probes.is_worker(program))
         task_ids = self._ledger.task_ids() if self.launched else []
         if len(task_ids) > 1 and all(map(is_generated, task_ids)):
             bodies = {task.body if (task := self._ledger.task(task_id)) else None for task_id in task_ids}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shutil
 import tempfile
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from labkit.base.log import ignoring
@@ -15,7 +15,7 @@ from labkit.errors import BrokenProgramError, LabError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.notices import NoticeKind
 from labkit.programs.awaited_lines import AwaitedLine
-from labkit.programs.diagnosis import Diagnosis, ProbedScript
+from labkit.programs.diagnosis import Diagnosis, ProbedScript, crashed
 from labkit.programs.program import Program
 from labkit.programs.program_lookup import kept_names
 from labkit.programs.program_notes import program_notes
@@ -97,7 +97,7 @@ class ProgramProbes:
         with self._ledger.locked():
             program = Program(name, command, script.environment(environment))
             script.reports.secrets = program.secrets
-            if script.shows_work:
+            if tapped:
                 self.work.follow(program, script)
         self._scripts[program] = script
         if diagnose:
@@ -107,38 +107,36 @@ class ProgramProbes:
     def __contains__(self, program: Program) -> bool:
         return program in self._scripts
 
-    def has_yet_to_subscribe(self, program: Program) -> bool:
-        """Return True if the probe would have seen this program subscribe, and hasn't."""
-        script = self._scripts.get(program)
-        if script is None or not script.shows_work:
-            return False
-        script.reports.read()
-        return "subscribed" not in script.reports.first
-
-    def has_subscribed(self, program: Program, queue: str) -> bool:
-        """Return True if a program is known to have subscribed to this queue, even if it has left since."""
+    def subscriptions(self, program: Program, queue: str) -> int:
+        """Return how often a program is known to have subscribed to this queue, even if it has left since."""
         script = self._scripts.get(program)
         if script is None:
-            return False
+            return 0
         script.reports.read()
-        return bool(script.reports.first.get("subscribed", {}).get("queue") == queue)
+        return script.reports.queues[queue] if "receiving" in script.reports.first else 0
 
     def has_begun(self, program: Program) -> bool:
-        """Return True if a diagnosed program has subscribed or published, so that its run is worth finishing."""
-        script = self._diagnosed.get(program)
-        if script is None:
-            return False
-        script.reports.read()
-        return not script.reports.first.keys().isdisjoint(("subscribed", "called", "published"))
+        """Return True if a diagnosed program has got to work, so that its run is worth finishing."""
+        return program in self._diagnosed and self._diagnosed[program].has_begun
+
+    def is_worker(self, program: Program) -> bool:
+        """Return True if a probed program has subscribed, or was started to consume from a queue."""
+        script = self._scripts.get(program)
+        return script is not None and bool(script.queue or script.reports.queues)
+
+    def stalled_programs(self) -> dict[Program, int]:
+        """Return the programs that only wait for messages, with the number of deliveries that they haven't answered."""
+        stalled = {}
+        for program, script in self._scripts.copy().items():
+            script.reports.read()
+            if script.reports.unanswered and program.state == "running":
+                stalled[program] = script.reports.unanswered
+        return stalled
 
     def notes(self) -> list[str]:
         """Return what an explanation of the run should say about the programs, in addition to the notices."""
-        reports = {}
-        for program, script in self._scripts.copy().items():
-            reports[_name(program)] = script.reports.first.copy()
-            if program.signaled or program.exit_code:
-                reports[_name(program)].pop("exiting", None)
-        return list(program_notes(reports, self.work, self._ledger))
+        scripts = {_name(program): (program, script) for program, script in self._scripts.copy().items()}
+        return list(program_notes(scripts, self.work, self._ledger))
 
     def polls(self, program: Program) -> bool:
         """Return True if a program is known to fetch its messages instead of subscribing."""
@@ -163,7 +161,7 @@ class ProgramProbes:
                 self._ledger.record_notice(NoticeKind.PREFETCH_ELSEWHERE, program.name, str(report["count"]))
             if self.polls(program):
                 self._ledger.record_notice(NoticeKind.POLLS, program.name)
-            if script.hands_off:
+            if "handed off" in reports and script.is_tapped:
                 self._ledger.record_notice(NoticeKind.HANDS_OFF, program.name)
 
     def error(self, program: Program) -> BrokenProgramError | None:
@@ -187,30 +185,23 @@ class ProgramProbes:
 
     def warn_about_mistakes(self, grace: float = REJECTION_DELAY) -> None:
         """Show each mistake once, however many copies of a program make it, and let the experiment go on."""
-        for program in list(self._diagnosed):
-            if (error := self.error(program)) and self.has_begun(program):
+        for program, script in self._diagnosed.copy().items():
+            if (error := self.error(program)) and script.has_begun:
                 self._suspicions.warn(error.what, Diagnosis(error.what, error.do))
+            if not program.signaled:
+                for remark in (*script.remarks(), *self._unplanned_outage(script)):
+                    self._suspicions.warn(remark.what, remark)
         self._check_rejections(grace)
         self._check_caught_errors()
 
-    def warn_if_acks_are_forgotten(self) -> bool:
-        """Return True, after a warning, if all programs are idle and one holds a message that it's done with.
-
-        Only call this once the run has stalled: until then, the next delivery may complete a batch of acks.
-        """
-        running = {
-            program: script for program, script in self._scripts.copy().items() if program.exit_code is None
-        }
-        diagnoses = []
-        for program, script in running.items():
-            script.reports.read()
-            if script.reports.idle is None:
-                return False
-            if script.reports.idle["has_unanswered"] and program in self._diagnosed and not program.signaled:
-                diagnoses.append(script.forgotten_ack())
-        for diagnosis in diagnoses:
-            self._suspicions.warn(diagnosis.what, diagnosis)
-        return bool(diagnoses)
+    def _unplanned_outage(self, script: ProbedScript) -> Iterator[Diagnosis]:
+        """Yield the traceback if one of pika's errors has crashed a script. Lessons cause those on purpose, too."""
+        report = script.reports.first.get("outage")
+        if report is None or self._ledger.actions or self._ledger.downtimes():
+            return
+        if traceback := last_traceback(report["traceback"]):
+            who = script.name if report["is_main"] else f"A thread of {script.name}"
+            yield crashed(who, traceback)
 
     def raise_if_stuck(self) -> None:
         """Raise BrokenProgramError if a program has a mistake, and the experiment has stopped making progress."""
@@ -265,7 +256,7 @@ class ProgramProbes:
             return self._give_up(program, Diagnosis(f"{line.name} exited without printing {text!r}.", ""))
         elif self.error(program) and self._is_stuck():
             return self._give_up(program, Diagnosis(f"{line.name} hasn't printed {text!r}.", ""))
-        is_worker = "subscribed" in script.reports.first
+        is_worker = bool(script.reports.queues)
         has_tasks = self._ledger.counts().published > 0
         diagnosis = None
         if "called" in script.reports.first or (not is_worker and (line.output or has_tasks)):
@@ -299,7 +290,7 @@ class ProgramProbes:
     def _has_unseen_messages(self, script: ProbedScript) -> bool:
         """Return True if the script's queue may hold messages that were published without the lab's knowledge."""
         with ignoring(LabError):
-            ready = self._count_ready(script.reports.first["subscribed"]["queue"])
+            ready = self._count_ready(script.reports.first["consuming"]["queue"])
             return ready > self._ledger.counts().waiting
         return True
 

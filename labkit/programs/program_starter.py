@@ -94,7 +94,8 @@ class ProgramStarter:
         if diagnose is None:
             diagnose = is_learners_program(command)
         # A list can name any Python, and that one may not have pika.
-        probed = isinstance(command, str | Path) and "pika" in source_of(words)
+        source = source_of(words) if isinstance(command, str | Path) else ""
+        probed = "pika" in source or (diagnose and bool(source))
         in_order = n is None
         if n is None:
             n = len(names) if isinstance(names, list | tuple) and names else 1

@@ -62,9 +62,8 @@ class StartupWatch:
             nonlocal before, consumers
             consumers = self.count_consumers(queue)
             # The count alone can mislead, because one of them may have subscribed twice.
-            if consumers >= before + len(started) and not any(
-                map(self._probes.has_yet_to_subscribe, started)
-            ):
+            repeats = sum(max(0, self._probes.subscriptions(copy, queue) - 1) for copy in started)
+            if consumers - repeats >= before + len(started):
                 return True
             # The count stays the same if another worker crashes just as this one subscribes.
             if all(self._seen_subscribing(copy, queue) for copy in started):
@@ -97,7 +96,7 @@ class StartupWatch:
         """
         has_exited = started.exit_code is not None
         error = self._probes.error(started)
-        if self._probes.has_subscribed(started, queue):
+        if self._probes.subscriptions(started, queue):
             return True
         if self._probes.has_begun(started):
             return has_exited or error is not None

@@ -7,14 +7,14 @@ import sysconfig
 from dataclasses import dataclass
 from pathlib import Path
 
-from labkit.programs.probe import sitecustomize
+from labkit.programs import probe
 
 HEADER = "Traceback (most recent call last):"
 MAX_FRAMES = 4  # the innermost ones
 MAX_LINE_LENGTH = 300  # characters
 LIBRARIES = (
     *(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib")),
-    sitecustomize.__file__,
+    str(Path(probe.__file__).resolve().parent),
     "<frozen ",
 )
 _FRAME = re.compile(r'  File "(?P<file>.+)", line (?P<line>\d+)(?P<function>.*)')
@@ -33,6 +33,11 @@ class Traceback:
     def short_name(self) -> str:
         """The exception's class without its module."""
         return self.error_name.rpartition(".")[2]
+
+    @property
+    def last_line(self) -> str:
+        """The exception's class, without its module, and the first line of its message."""
+        return self.short_name + self.text.rpartition("\n")[2].removeprefix(self.error_name)
 
 
 def last_traceback(output: str) -> Traceback | None:

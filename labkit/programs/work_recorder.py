@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import threading
 import time
-from collections import Counter, deque
-from collections.abc import Iterable
+from collections import Counter, defaultdict, deque
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from operator import itemgetter
 
@@ -28,6 +28,9 @@ POLL_INTERVAL = 0.01  # seconds
 AT_ONCE = 0.005  # seconds, in which a callback hasn't waited for anything
 A_WHILE = 0.09  # seconds, which is nearly the time that the lessons give a dot
 AFTERTHOUGHT = 0.25  # of the time before an ack
+LATE_ANSWER_TIME = (
+    10.0  # seconds for a program that isn't known to be idle to answer after its callback returned
+)
 NEXT_CALL_TIME = 0.25  # seconds in which pika calls the callback again if it has another message
 
 
@@ -58,6 +61,8 @@ class WorkRecorder:
         self.results: Counter[str] = Counter()
         self._scripts: dict[Program, ProbedScript] = {}
         self._consumers: dict[tuple[str, str], Program] = {}  # by worker and consumer tag
+        # How to make the tap record a program's connections without the probe
+        self._fallbacks: defaultdict[Program, list[Callable[[], object]]] = defaultdict(list)
         self._work: dict[int, _Work] = {}  # by number
         # The work that the callbacks have yet to return from, by consumer tag and delivery tag
         self._expected: dict[Program, dict[tuple[str, int], deque[_Work]]] = {}
@@ -83,16 +88,17 @@ class WorkRecorder:
 
     # --- called by a tap: see ``WorkWatcher`` ------------------------------------------------
 
-    def watches(self, worker: str, consumer: str, pid: int | None = None) -> bool:
+    def watches(self, worker: str, consumer: str, pid: int | None, fall_back: Callable[[], object]) -> bool:
         with self._ledger.locked():
             # Copies of a script may choose the same tag.
             own = [program for program in self._scripts if program.has_process(pid)]
             for program in own or sorted(self._scripts, key=lambda program: program.name != worker):
                 reports = self._scripts[program].reports
                 reports.read()
-                if consumer in reports.consumers:
+                if consumer in reports.consumers and "handed off" not in reports.first:
                     reports.consumers.remove(consumer)
                     self._consumers[worker, consumer] = program
+                    self._fallbacks[program].append(fall_back)
                     return True
             return (worker, consumer) in self._consumers
 
@@ -117,10 +123,34 @@ class WorkRecorder:
             work.was_released = True
             self._forget_if_over(work)
 
-    def has_exited(self, worker: str) -> bool:
+    def forget(self, session: Session) -> tuple[int, list[tuple[str, int]]]:
+        automatic = []
+        for work in [work for work in self._work.values() if work.session is session]:
+            del self._work[work.number]
+            if work.was_released and work.answer is not None and not work.has_result:
+                # Without the probe, an acknowledged task counts as done.
+                self._record(Kind.FINISHED, work, WORK_CAME_FIRST, time.perf_counter(), None)
+            elif not (work.is_held or work.was_released or work.has_result):
+                automatic.append((work.task_id, work.number))
+        for expected in self._expected.values():
+            for key in [key for key in expected if expected[key][0].session is session]:
+                del expected[key]
+        self._consumers = {
+            key: program for key, program in self._consumers.items() if key[0] != session.worker
+        }
+        return self._last_number, automatic
+
+    def departure(self, worker: str, pid: int | None) -> tuple[Kind, str | None]:
         with self._ledger.locked():
-            programs = [program for (name, _), program in self._consumers.items() if name == worker]
-            return bool(programs) and "exiting" in self._scripts[programs[-1]].reports.first
+            own = [program for program in self._scripts if program.pid == pid]
+            own = own or [program for program in self._scripts if program.name == worker]
+            own = own or [program for (name, _), program in self._consumers.items() if name == worker]
+            reports = self._scripts[own[-1]].reports.first if own else {}
+        if "aborted" in reports and not own[-1].signaled:
+            return Kind.DISCONNECTED, "pika dropped it after an exception in a callback"
+        if "exiting" in reports:
+            return Kind.STOPPED, "it exited without closing its connection"
+        return Kind.CRASHED, None
 
     def dropped(self, session: Session, moment: float | None) -> None:
         with self._ledger.locked():
@@ -143,6 +173,10 @@ class WorkRecorder:
                     reports.append((report["time"], program, report))
             for _, program, report in sorted(reports, key=itemgetter(0)):
                 self._record_report(program, report, moment)
+            for program in list(self._fallbacks):
+                if "handed off" in self._scripts[program].reports.first:
+                    for fall_back in self._fallbacks.pop(program):
+                        fall_back()
 
     # --- the reports -------------------------------------------------------------------------
 
@@ -261,12 +295,14 @@ class WorkRecorder:
         """Return True if a program is working on a task, has one yet to start, or has an answer on its way."""
         with self._ledger.locked():
             self.catch_up()
-            between_calls = time.monotonic() - self._last_report < NEXT_CALL_TIME
-            return any(self._is_pending(work, between_calls) for work in self._work.values())
+            silence = time.monotonic() - self._last_report
+            return any(self._is_pending(work, silence) for work in self._work.values())
 
-    def _is_pending(self, work: _Work, between_calls: bool) -> bool:
+    def _is_pending(self, work: _Work, silence: float) -> bool:
+        is_idle = bool(self._scripts[work.program].reports.unanswered)
         if work.has_returned:
-            return work.answer is not None or self._scripts[work.program].code.answers_elsewhere
+            return work.answer is not None or (not is_idle and silence < LATE_ANSWER_TIME)
+        between_calls = silence < NEXT_CALL_TIME
         # Once the broker has taken a message back, pika may or may not still pass it to the callback.
         return (
             work.started is not None or between_calls or (bool(work.session.mode) and not work.was_released)

@@ -95,14 +95,12 @@ class ConnectionRecorder:
 
     def disconnected(self, kind: Kind, reason: str | None = None) -> None:
         """Record the end: STOPPED in due form, CRASHED without a close, DISCONNECTED by the broker or the tap."""
-        self.siblings.remove(self)
-        if self._watcher is not None:
-            self._watcher.catch_up(self.recorder.locked.moment)
+        if (watcher := self.recorder.watcher) is not None:
+            watcher.catch_up(self.recorder.locked.moment)
             if kind is Kind.CRASHED:
-                self._watcher.dropped(self.session, self.recorder.locked.moment)
-            if kind is Kind.CRASHED and self._watcher.has_exited(self.name):
-                kind = Kind.STOPPED
-                reason = "it exited without closing its connection"
+                watcher.dropped(self.session, self.recorder.locked.moment)
+                kind, reason = watcher.departure(self.name, self.pid)
+        self.siblings.remove(self)
         self.limits.clear()
         if self.siblings:
             self.siblings[0]._record_limits()
@@ -170,11 +168,28 @@ class ConnectionRecorder:
         watcher = self.recorder.watcher
         if watcher is None or (self.is_worker and self._watcher is None):
             return False
-        if watcher.watches(self.name, consumer, self.pid):
+        if watcher.watches(self.name, consumer, self.pid, self._stop_watching):
             self._watcher = watcher
             if not (automatic and self.is_worker):
                 self.session.change_mode(PROBED_AUTO_ACK if automatic else PROBED)
+        else:
+            self._stop_watching()
         return self._watcher is not None
+
+    def _stop_watching(self) -> None:
+        """Go by this client's traffic from now on, because the probe doesn't see all of its work."""
+        watcher = self._watcher
+        if watcher is None or self not in self.siblings:
+            return
+        self._watcher = None
+        last_number, automatic = watcher.forget(self.session)
+        self._delivery_numbers = itertools.count(last_number + 1)
+        is_automatic = self.session.mode == PROBED_AUTO_ACK
+        self.session.change_mode(self._foreign_mode(self.prefetch == 1 and len(self.consumers) == 1))
+        for task_id, number in automatic:
+            self.session.handed_over(task_id, number)
+        if is_automatic:
+            self.session.change_mode(FOREIGN_AUTO_ACK)
 
     def _join(self, worker: ConnectionRecorder) -> None:
         """Become another connection of this worker."""

@@ -53,8 +53,18 @@ class WorkWatcher(Protocol):
     publishes: Counter[int | None]  # how many messages each process has published, by its ID
     results: Counter[str]  # how many messages workers have published to each queue that only collects them
 
-    def watches(self, worker: str, consumer: str, pid: int | None = None) -> bool:
-        """Return True if it sees the work of the consumer with this tag, whose process may be known."""
+    def watches(self, worker: str, consumer: str, pid: int | None, fall_back: Callable[[], object]) -> bool:
+        """Return True if it sees the work of the consumer with this tag, whose process may be known.
+
+        It calls ``fall_back``, with the ledger locked, if it loses sight of that work later.
+        """
+
+    def forget(self, session: Session) -> tuple[int, list[tuple[str, int]]]:
+        """Stop watching a worker.
+
+        Returns:
+            The last delivery number, and the task and number of each unfinished delivery that needs no ack.
+        """
 
     def delivered(self, session: Session, task_id: str, event: amqp_events.Delivered) -> int:
         """Expect work on a delivery, and return the number that the delivery has in the ledger."""
@@ -62,8 +72,8 @@ class WorkWatcher(Protocol):
     def released(self, number: int, *, retried: bool, moment: float | None) -> None:
         """Take note that the broker no longer waits for this delivery's answer, just before the tap records that."""
 
-    def has_exited(self, worker: str) -> bool:
-        """Return True if this worker's program has reached its end, rather than crashed."""
+    def departure(self, worker: str, pid: int | None) -> tuple[Kind, str | None]:
+        """Return the event and the reason for a client that has dropped its connection; CRASHED if none is known."""
 
     def dropped(self, session: Session, moment: float | None) -> None:
         """Record any task whose work was over when this connection dropped, although its callback hadn't returned."""

@@ -1,4 +1,4 @@
-"""What a script's code says about where its work is done, and whether any of it follows the ack."""
+"""What a script's code says about whether any work follows the ack."""
 
 import ast
 import contextlib
@@ -13,30 +13,9 @@ from labkit.programs.callback_code import CallbackCode
 ACK = "channel.basic_ack(method.delivery_tag)"
 
 
-def script(body, rest="", callback="work"):
+def script(body):
     indented = textwrap.indent(body, "    ")
-    return f"def work(channel, method, properties, body):\n{indented}\nchannel.basic_consume('q', {callback})\n{rest}"
-
-
-@pytest.mark.parametrize(
-    ("source", "shows_work"),
-    [
-        (script("send(body)"), True),
-        (script("send(body)", callback="lambda *delivery: work(*delivery)"), True),
-        (script("done.append(body)", "while True:\n    print(len(done))"), True),
-        (script("inbox.append(body)", "while True:\n    send(inbox.pop())"), False),
-        (script("inbox[1] = body", "def step():\n    send(inbox[1])\nwhile True:\n    step()"), False),
-        (script("batch.append(body)\nfor email in batch:\n    send(email)", "batch = []"), False),
-        (script("parts = []\nparts.append(body)\nfor part in parts:\n    send(part)"), True),
-        (script("inbox.put(body)"), False),
-        (script("later(body)", "def later(body):\n    pool.submit(send, body)"), False),
-        (script("send(body)", callback="inbox.put"), False),
-        (script("send(body)", "channel.basic_get('q')"), False),
-        ("channel.basic_publish('', 'q', 'hello')", False),
-    ],
-)
-def test_only_a_callback_that_keeps_its_message_shows_the_work(source, shows_work):
-    assert CallbackCode(ast.parse(source)).shows_work == shows_work
+    return f"def work(channel, method, properties, body):\n{indented}\nchannel.basic_consume('q', work)\n"
 
 
 STEP = st.sampled_from(["send()", "print(1)"])

@@ -10,7 +10,7 @@ from support.waiting import PATIENCE
 # as the frames are being gathered.
 PROGRAM = """\
 import gc, threading
-from labkit.programs.probe.sitecustomize import current_frames
+from labkit.programs.probe.threads import current_frames
 
 gc.{switch}()
 for threshold in range(1, 30):

@@ -1,6 +1,5 @@
 """A hint rests on what the program did and on what the broker said, not on what the source happens to contain."""
 
-import ast
 from pathlib import Path
 
 import pytest
@@ -8,7 +7,6 @@ from pika.exceptions import ChannelClosedByBroker
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
-from labkit.programs.callback_code import without_unused_functions
 from labkit.programs.mismatched_declaration import mismatch_advice
 from labkit.programs.program_probes import is_learners_program
 
@@ -31,7 +29,7 @@ channel.start_consuming()
 """
 SUBSCRIBE = "channel.basic_consume('tasks', work)"
 DEAD_BRANCH = f"if len(sys.argv) > 1:\n    channel.basic_consume('tasks', postpone)\n{SUBSCRIBE}"
-FORGOTTEN = "worker.py returned from work() without acknowledging a message."
+FORGOTTEN = "worker.py has moved on from a message without acknowledging a message."
 TTL = {"x-message-ttl": 5000}
 
 
@@ -77,19 +75,6 @@ def test_a_path_is_diagnosed_like_a_string():
     assert list(map(is_learners_program, commands)) == [True, True, False, False]
 
 
-@pytest.mark.parametrize(
-    ("source", "kept"),
-    [
-        ("def a(): b()\ndef b(): b()\ndef c(): pass\nrun(c)", ["c"]),
-        ("@register\ndef a(): b()\ndef b(): pass", ["a", "b"]),
-        ("def a(): pass\nglobals()['a']()", ["a"]),
-    ],
-)
-def test_only_functions_that_cannot_run_are_ignored(source, kept):
-    tree = without_unused_functions(ast.parse(source))
-    assert [node.name for node in tree.body if isinstance(node, ast.FunctionDef)] == kept
-
-
 @pytest.fixture
 def start(lab, tmp_path):
     """Return a function that starts the worker with these lines in the place of its subscription."""
@@ -123,7 +108,7 @@ def test_a_program_with_a_thread_or_a_timer_may_still_acknowledge(lab, start, pe
     program = start(f"{pending}\n{DEAD_BRANCH}")
     probes = lab._experiment.programs.probes
     until(lambda: probes.position(program), "the probe's first look")
-    assert not probes.warn_if_acks_are_forgotten()
+    assert not probes.stalled_programs()
     assert probes.error(program) is None
     program.kill()
 

@@ -86,7 +86,7 @@ class TaskLocations:
         if not worker.work_hidden:
             return True
         if not log.reports_work:
-            return worker.name in self._state.observations.programs and not log.finished_count
+            return False
         unreported = sum(
             delivery.end == Kind.ACKNOWLEDGED and delivery not in log.sent for delivery in log.expected
         )

@@ -1,1 +1,1 @@
-"""The folder that goes on a learner's program's PYTHONPATH, so that Python loads its ``sitecustomize.py``."""
+"""The probe, which observes a pika program from the inside. It doesn't import labkit, which the program may lack."""

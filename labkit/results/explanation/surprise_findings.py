@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from labkit.base.words import called, listed
-from labkit.ledger.notices import NoticeKind
+from labkit.ledger.notices import EXIT_STATUS, NORMAL_EXIT, NoticeKind
 from labkit.results.explanation.wording import (
     MAX_REASON_LENGTH,
     TaskWords,
@@ -64,7 +64,9 @@ class Noticed(Finding):
 
     def text(self) -> str:
         detail = as_plain_text(self.detail)
-        if self.kind is NoticeKind.EXITED and detail.startswith("exit status"):
+        if self.kind is NoticeKind.EXITED and detail == NORMAL_EXIT:
+            return f"{names(self.programs)} exited normally, without being stopped by the lab"
+        if self.kind is NoticeKind.EXITED and detail.startswith(EXIT_STATUS):
             return f"{names(self.programs)} ended with {detail}"
         return _NOTICES[self.kind].format(
             who=names(self.programs),

@@ -37,7 +37,6 @@ MAX_COMPARED = 20  # workers
 
 def mistakes(facts: RunFacts) -> Iterator[Finding]:
     """Yield each thing that went wrong inside a program."""
-    yield from map(ProgramNote, facts.conditions.program_notes)
     yield from _exceptions(facts)
     yield from _notices(facts, NoticeKind.LATE_EXCEPTION)[:MAX_ERRORS]
     yield from _skips(facts)
@@ -46,6 +45,7 @@ def mistakes(facts: RunFacts) -> Iterator[Finding]:
     yield from _notices(facts, NoticeKind.LISTENER_FAILED)[:MAX_ERRORS]
     yield from _closed_clients(facts)
     yield from _notices(facts, NoticeKind.EXITED)
+    yield from map(ProgramNote, facts.conditions.program_notes)
 
 
 def oddities(facts: RunFacts) -> Iterator[Finding]:

@@ -1,0 +1,81 @@
+"""Tell whether a program can still be doing a task outside its callbacks: in a thread, a child process or a timer."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import Counter
+from types import FrameType
+
+from . import threads
+from .threads import Activity
+
+SETTLING_TIME = 0.5  # seconds for the main thread to get from basic_consume to the place where it waits
+POLL_INTERVAL = 0.005  # seconds
+
+
+class Idleness:
+    """The threads, timers and polling loops of one program."""
+
+    def __init__(self) -> None:
+        self._last_timer = 0.0  # when it is due
+        # By thread: how often it has found each queue empty since its last message
+        self._empty_fetches: dict[int, Counter[str]] = {}
+        self._main_waits = False
+
+    @property
+    def found_nothing(self) -> bool:
+        """True if a thread's last attempt to fetch a message returned none."""
+        return bool(self._empty_fetches)
+
+    def note_timer(self, delay: float) -> None:
+        """Remember that some of the program's code will run after this many seconds."""
+        self._last_timer = max(self._last_timer, time.monotonic() + delay)
+
+    def note_fetch(self, queue: str, *, is_empty: bool) -> None:
+        """Remember whether this thread has just got a message from ``basic_get`` or ``consume``."""
+        if is_empty:
+            self._empty_fetches.setdefault(threading.get_ident(), Counter())[queue] += 1
+        else:
+            self._empty_fetches.pop(threading.get_ident(), None)
+
+    def has_helpers(self) -> bool:
+        """Return True if the program has started another thread, a child process or a timer that could do a task."""
+        has_threads = any(thread is not threading.current_thread() for thread in _started_threads())
+        return has_threads or self._has_later_work()
+
+    def main_may_work(self) -> bool:
+        """Return True if the main thread may be doing tasks while pika runs the callbacks in this one."""
+        main_thread = threading.main_thread()
+        deadline = time.monotonic() + SETTLING_TIME
+        while not self._main_waits and main_thread is not threading.current_thread():
+            with threads.current_frames() as frames:
+                frame = frames.get(main_thread.ident or 0)
+                self._main_waits = frame is None or threads.only_keeps_running(frame)
+            if not self._main_waits:
+                if time.monotonic() > deadline:
+                    return True
+                time.sleep(POLL_INTERVAL)
+        return False
+
+    def activities(self, frames: dict[int, FrameType]) -> set[Activity]:
+        """Return how the threads are waiting, or nothing if any of them may run before the next delivery."""
+        main_thread = threading.main_thread()
+        activities = set()
+        for thread in (main_thread, *_started_threads()):
+            # After finding a queue empty for the first time, a program may still work through a batch.
+            if any(count > 1 for count in list(self._empty_fetches.get(thread.ident or 0, {}).values())):
+                activities.add(Activity.RECEIVING)
+            elif frame := frames.get(thread.ident or 0):
+                activities.add(threads.activity_of(frame, is_main=thread is main_thread))
+        if Activity.UNKNOWN in activities or self._has_later_work():
+            return set()
+        return activities
+
+    def _has_later_work(self) -> bool:
+        return self._last_timer > time.monotonic() or threads.has_running_child()
+
+
+def _started_threads() -> list[threading.Thread]:
+    others = (thread for thread in threading.enumerate() if thread is not threading.main_thread())
+    return [thread for thread in others if not thread.name.startswith("pika-")]
