@@ -26,6 +26,8 @@ from labkit.programs.work_recorder import POLL_INTERVAL, WorkRecorder
 
 LEARNERS_PROGRAMS = ("worker.py", "producer.py")
 REJECTION_DELAY = 1.0  # seconds for which the workers must have rejected everything before the lab says so
+IDLE_DELAY = 0.5  # seconds until a probe has taken back its report that a program is idle
+SILENT_TIME = 10.0  # seconds
 OUTPUT_LINES = 5
 OUTPUT_DELAY = 2.0  # seconds for which a line must look hopeless before the lab says so
 REPORT_TIMEOUT = 2.0  # seconds for a worker to get from its last print() to its ack, on a busy computer
@@ -123,6 +125,25 @@ class ProgramProbes:
         """Return True if a probed program has subscribed, or was started to consume from a queue."""
         script = self._scripts.get(program)
         return script is not None and bool(script.queue or script.reports.queues)
+
+    def has_unseen_work(self) -> bool:
+        """Return True if a diagnosed program may still be working on messages that needed no ack.
+
+        It has finished once all of its threads are waiting, or once it has been silent for a long time.
+        """
+        if not any(
+            record.work_hidden and record.automatic for record in self._ledger.worker_records().values()
+        ):
+            return False
+        is_working = False
+        for program, script in self._diagnosed.copy().items():
+            if program.state == "running" and script.has_begun and not script.shows_work:
+                is_idle = self._suspicions.has_lasted(
+                    ("idle", program), bool(script.reports.idle), IDLE_DELAY
+                )
+                is_silent = self._suspicions.has_lasted((program, hash(program.output)), True, SILENT_TIME)
+                is_working |= not (is_idle or is_silent)
+        return is_working
 
     def stalled_programs(self) -> dict[Program, int]:
         """Return the programs that only wait for messages, with the number of deliveries that they haven't answered."""
@@ -259,7 +280,8 @@ class ProgramProbes:
         is_worker = bool(script.reports.queues)
         has_tasks = self._ledger.counts().published > 0
         diagnosis = None
-        if "called" in script.reports.first or (not is_worker and (line.output or has_tasks)):
+        has_callback = "subscribed" in script.reports.first
+        if "called" in script.reports.first or (not has_callback and (line.output or has_tasks)):
             diagnosis = line.diagnose_wording()
         is_recorded = (script.shows_work and line.is_about_work) or (has_tasks and line.is_about_publishing)
         if diagnosis is not None and is_recorded:

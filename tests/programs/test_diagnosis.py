@@ -193,7 +193,11 @@ def test_a_worker_that_rejects_everything_on_purpose_gets_one_warning(lab, write
 def test_a_wait_for_a_reworded_line_ends_and_shows_the_output(lab, write_worker, monkeypatch, capsys):
     monkeypatch.setattr("labkit.programs.program_probes.OUTPUT_DELAY", 0)
     # Only a probe that sees the work could stand in for the line.
-    write_worker({'"started", body': '"started", body.decode()', WAIT: f"{WAIT}\nchannel.basic_get('x')"})
+    generator = {
+        "pika.Connection": "pika.BlockingConnection",
+        'channel.basic_consume("tasks", work)': 'for parts in channel.consume("tasks"): work(channel, *parts)',
+    }
+    write_worker({'"started", body': '"started", body.decode()', **generator})
     (ada,) = lab.program("worker.py", consumers="tasks")
     lab.publish("tasks", tasks.equal(3, cost=3000))
     ada.wait_for("started b'task 3", timeout=FOREVER)

@@ -29,7 +29,7 @@ channel.start_consuming()
 """
 SUBSCRIBE = "channel.basic_consume('tasks', work)"
 DEAD_BRANCH = f"if len(sys.argv) > 1:\n    channel.basic_consume('tasks', postpone)\n{SUBSCRIBE}"
-FORGOTTEN = "worker.py has moved on from a message without acknowledging a message."
+FORGOTTEN = "worker.py has moved on from a message without acknowledging it."
 TTL = {"x-message-ttl": 5000}
 
 

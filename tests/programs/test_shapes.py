@@ -183,11 +183,21 @@ def test_a_worker_that_takes_its_time_to_acknowledge_is_waited_for(lab, start, s
 
 
 @pytest.mark.parametrize("inbox", ["Queue", "SimpleQueue"])
-def test_work_that_an_auto_ack_callback_passes_to_the_main_thread_is_not_counted(lab, start, inbox):
+def test_work_that_an_auto_ack_callback_passes_to_the_main_thread_is_not_counted(
+    lab, start, inbox, monkeypatch
+):
+    monkeypatch.setattr("labkit.programs.program_probes.SILENT_TIME", 0)
     lab.publish("tasks", tasks.equal(COUNT, cost=0))
     start(THREADED + INBOX.replace("INBOX", inbox).replace("AUTO", "True"), "time.sleep(1000)")
     counts = lab.finish(timeout=PATIENCE).counts
     assert (counts.handed_over, counts.done, counts.lost, logged()) == (COUNT, 0, 0, 0)
+
+
+def test_a_run_waits_for_work_that_needs_no_ack(lab, start):
+    start(SHAPES["consume"].replace('"tasks"', '"tasks", auto_ack=True'), f"time.sleep(0.3)\n{DONE}")
+    lab.publish("tasks", tasks.equal(4, cost=0))
+    counts = lab.finish(timeout=PATIENCE).counts
+    assert (counts.handed_over, counts.done, logged()) == (4, 0, 4)
 
 
 def test_a_missing_ack_is_mentioned_while_the_worker_is_still_busy(lab, start, capsys, monkeypatch):

@@ -24,7 +24,7 @@ import uuid
 from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from types import FrameType, ModuleType, TracebackType
 from typing import Any
@@ -61,6 +61,13 @@ class Call:
     is_answered: bool
     auto_ack: bool
     has_published: bool = False
+    began: float = field(default_factory=time.perf_counter)
+    thread_count: int = field(default_factory=threading.active_count)
+
+    @property
+    def is_quick(self) -> bool:
+        """True if the call hasn't taken longer than it takes to pass a message on."""
+        return time.perf_counter() - self.began < SLOW_CALL
 
 
 class Probe:
@@ -289,7 +296,6 @@ class Probe:
             self._calls[thread] = call
             self._report("called")
             self._report_work("started", call)
-            began = time.perf_counter()
             method_references = sys.getrefcount(method)
             body_references = sys.getrefcount(body)
             try:
@@ -306,7 +312,6 @@ class Probe:
             else:
                 self._note_return(
                     call,
-                    is_quick=time.perf_counter() - began < SLOW_CALL,
                     kept_method=sys.getrefcount(method) > method_references,
                     kept_body=sys.getrefcount(body) > body_references,
                 )
@@ -315,21 +320,28 @@ class Probe:
 
         return on_message
 
-    def _note_return(self, call: Call, *, is_quick: bool, kept_method: bool, kept_body: bool) -> None:
+    def _note_return(self, call: Call, *, kept_method: bool, kept_body: bool) -> None:
         """Report the end of a task, unless the callback may only have passed its message on."""
         is_held = not call.is_answered and call.channel.is_open
-        is_stored = (is_held and kept_method) or (is_quick and (kept_method or kept_body))
-        may_go_to_main = is_quick and (is_held or call.auto_ack)
         if self._work_limit or (is_held and not self._reported["handed off"]):
-            if (
-                is_stored
-                or self._idleness.has_helpers()
-                or (may_go_to_main and self._idleness.main_may_work())
-            ):
+            if self._may_have_passed_on(call, is_held, kept_method, kept_body):
                 self._lose_sight()
             elif is_held:
                 self._report("unanswered", time=time.time())
         self._report_work("ended", call, error="", published=call.has_published)
+
+    def _may_have_passed_on(self, call: Call, is_held: bool, kept_method: bool, kept_body: bool) -> bool:
+        if self._may_have_delegated(call) or (is_held and (kept_method or self._idleness.has_helpers())):
+            return True
+        if not call.is_quick:
+            return False
+        return kept_method or kept_body or ((is_held or call.auto_ack) and self._idleness.main_may_work())
+
+    def _may_have_delegated(self, call: Call) -> bool:
+        """Return True if the call has left a new thread running, or was quick in a program that has helpers."""
+        return threading.active_count() > call.thread_count or (
+            call.is_quick and self._idleness.has_helpers()
+        )
 
     def _lose_sight(self) -> None:
         """Leave the tasks to the tap from now on, because a callback's end may not be the end of its task."""
@@ -383,7 +395,7 @@ class Probe:
             if not self._work_limit:
                 continue
             # The lab can only tell what follows an answer in the callback's thread and in the script itself.
-            if thread != threading.get_ident() or self._idleness.has_helpers() or _is_in_other_module():
+            if thread != threading.get_ident() or self._may_have_delegated(call) or _is_in_other_module():
                 self._lose_sight()
             else:
                 error = sys.exc_info()[1]

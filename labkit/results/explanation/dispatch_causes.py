@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from math import inf
 
+from labkit.ledger.notices import NoticeKind
 from labkit.results.explanation.dispatch_findings import (
     BacklogToFirst,
     Balance,
@@ -38,7 +39,10 @@ def dispatch(facts: RunFacts) -> Iterator[Finding]:
     received = tuple((worker, sharing.received[worker]) for worker in sharing.workers)
     shares = Shares(received, initially=bool(facts.repeated_deliveries))
     capacities = unusual_capacities(facts)
-    if len(sharing.workers) == 1:
+    if any(notice.kind is NoticeKind.POLLS for notice in facts.ledger.notices):
+        # The record doesn't show when a program began to poll, and RabbitMQ doesn't dispatch to it.
+        yield shares
+    elif len(sharing.workers) == 1:
         yield _only_worker(facts, sharing)
         yield from capacities
     elif sharing.first_took_backlog:
