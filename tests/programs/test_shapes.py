@@ -170,16 +170,36 @@ SLOW = f"time.sleep(1.5)\n{DONE}\nack()"
         (SHAPES["consume"], SLOW),
         (SHAPES["pool"], SLOW),
         (THREADED + INBOX.replace("INBOX", "SimpleQueue").replace("AUTO", "False"), SLOW),
+        (
+            SHAPES["consume"],
+            SLOW.replace("time.sleep(1.5)", "end = time.time() + 1.5\nwhile time.time() < end: pass"),
+        ),
         (BLOCKING + BATCH, DONE),
         (BLOCKING + TIMER, DONE),
     ],
-    ids=["consume", "pool", "inbox", "batch", "timer"],
+    ids=["consume", "pool", "inbox", "busy loop", "batch", "timer"],
 )
 def test_a_worker_that_takes_its_time_to_acknowledge_is_waited_for(lab, start, shape, behavior, capsys):
     start(shape, behavior)
     lab.publish("tasks", tasks.equal(1, cost=0))
     counts = lab.finish(timeout=PATIENCE).counts
     assert (counts.done, counts.done_twice, logged(), capsys.readouterr().out) == (1, 0, 1, "")
+
+
+@pytest.mark.parametrize(
+    "shape",
+    [
+        SHAPES["pool"].replace("leave.wait()", "while channel.is_open:\n    time.sleep(1)\n"),
+        SHAPES["callback"].replace(
+            "channel.start_consuming()", "while True: connection.process_data_events(1)\n"
+        ),
+    ],
+    ids=["sleep", "process_data_events"],
+)
+def test_a_loop_that_only_keeps_a_worker_running_does_not_hide_a_missing_ack(lab, start, shape):
+    start(shape, DONE)
+    lab.publish("tasks", tasks.equal(2, cost=0))
+    assert (lab.finish(timeout=PATIENCE).facts.still_unacknowledged, logged()) == (2, 2)
 
 
 @pytest.mark.parametrize("inbox", ["Queue", "SimpleQueue"])

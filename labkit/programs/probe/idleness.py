@@ -21,6 +21,7 @@ class Idleness:
         self._last_timer = 0.0  # when it is due
         # By thread: how often it has found each queue empty since its last message
         self._empty_fetches: dict[int, Counter[str]] = {}
+        self._fetching_threads: set[int] = set()
         self._main_waits = False
 
     @property
@@ -34,6 +35,7 @@ class Idleness:
 
     def note_fetch(self, queue: str, *, is_empty: bool) -> None:
         """Remember whether this thread has just got a message from ``basic_get`` or ``consume``."""
+        self._fetching_threads.add(threading.get_ident())
         if is_empty:
             self._empty_fetches.setdefault(threading.get_ident(), Counter())[queue] += 1
         else:
@@ -41,7 +43,7 @@ class Idleness:
 
     def has_helpers(self) -> bool:
         """Return True if the program has started another thread, a child process or a timer that could do a task."""
-        has_threads = any(thread is not threading.current_thread() for thread in _started_threads())
+        has_threads = any(thread is not threading.current_thread() for thread in threads.started_threads())
         return has_threads or self._has_later_work()
 
     def main_may_work(self) -> bool:
@@ -62,20 +64,16 @@ class Idleness:
         """Return how the threads are waiting, or nothing if any of them may run before the next delivery."""
         main_thread = threading.main_thread()
         activities = set()
-        for thread in (main_thread, *_started_threads()):
+        for thread in (main_thread, *threads.started_threads()):
             # After finding a queue empty for the first time, a program may still work through a batch.
             if any(count > 1 for count in list(self._empty_fetches.get(thread.ident or 0, {}).values())):
                 activities.add(Activity.RECEIVING)
             elif frame := frames.get(thread.ident or 0):
-                activities.add(threads.activity_of(frame, is_main=thread is main_thread))
+                may_loop = thread is main_thread and thread.ident not in self._fetching_threads
+                activities.add(threads.activity_of(frame, may_loop=may_loop))
         if Activity.UNKNOWN in activities or self._has_later_work():
             return set()
         return activities
 
     def _has_later_work(self) -> bool:
         return self._last_timer > time.monotonic() or threads.has_running_child()
-
-
-def _started_threads() -> list[threading.Thread]:
-    others = (thread for thread in threading.enumerate() if thread is not threading.main_thread())
-    return [thread for thread in others if not thread.name.startswith("pika-")]

@@ -10,7 +10,6 @@ from __future__ import annotations
 import _thread
 import atexit
 import builtins
-import dis
 import functools
 import inspect
 import io
@@ -26,14 +25,15 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from pathlib import Path
-from types import FrameType, ModuleType, TracebackType
+from types import TracebackType
 from typing import Any
 
 import pika
 import pika.channel
 from pika.adapters import blocking_connection, select_connection, thread_safe_connection
 
-from . import threads
+from . import exceptions, threads
+from .exceptions import BUGS, OUTAGES
 from .holdings import Holdings, answered_tag
 from .idleness import Idleness
 
@@ -45,10 +45,6 @@ SLOW_CALL = 0.09  # seconds, which is more than a callback needs to pass its mes
 FULL_BUFFER_LOOKS = 3  # in a row
 CORE_CLASSES = (pika.channel.Channel, select_connection.IOLoop)
 UNLIMITED = sys.maxsize
-# No program raises these on purpose.
-BUGS = (NameError, AttributeError, TypeError, ImportError)
-# Lessons cause these on purpose, by restarting the broker or cutting a connection.
-OUTAGES = (pika.exceptions.AMQPError, ConnectionError)
 
 
 @dataclass
@@ -62,7 +58,7 @@ class Call:
     auto_ack: bool
     has_published: bool = False
     began: float = field(default_factory=time.perf_counter)
-    thread_count: int = field(default_factory=threading.active_count)
+    thread_count: int = field(default_factory=lambda: len(threads.started_threads()))
 
     @property
     def is_quick(self) -> bool:
@@ -167,7 +163,7 @@ class Probe:
     def _check_process(self) -> None:
         """Report it if a forked process uses its copy of the connection on which its parent receives messages."""
         if self._receiving_pid not in (0, os.getpid()):
-            self._report("other process", **_calling_line())
+            self._report("other process", **threads.calling_line())
 
     def _wrap_get(self, get: Callable[..., Any]) -> Callable[..., Any]:
         def basic_get(channel: Any, queue: str, *args: Any, **kwargs: Any) -> Any:
@@ -198,7 +194,7 @@ class Probe:
     def _wrap_failed_future(self, set_exception: Callable[..., Any]) -> Callable[..., Any]:
         def failing(future: Any, exception: Any) -> Any:
             if isinstance(exception, Exception) and not isinstance(exception, OUTAGES):
-                kind = "bug in pool" if _is_typo(exception) else "error in pool"
+                kind = "bug in pool" if exceptions.is_typo(exception) else "error in pool"
                 self._report(kind, traceback="".join(traceback.format_exception(exception)))
             return set_exception(future, exception)
 
@@ -224,7 +220,7 @@ class Probe:
                 # The tap recognizes the consumer by its tag, which pika would choose in the same way, but too late.
                 consumer_tag = consumer_tag or f"ctag{channel.channel_number}.{uuid.uuid4().hex}"
                 self._report("subscribing", self._work_limit, consumer=consumer_tag)
-            place = _calling_line()
+            place = threads.calling_line()
             try:
                 tag = consume(channel, queue, callback, auto_ack, exclusive, consumer_tag, *args, **kwargs)
             except pika.exceptions.ChannelClosedByBroker as error:
@@ -305,7 +301,7 @@ class Probe:
                 if isinstance(error, Exception) or threading.current_thread() is not threading.main_thread():
                     self._report_exception(call, name, error)
                 else:
-                    self._report_work("left", call, last_line=_last_line(error))
+                    self._report_work("left", call, last_line=exceptions.last_line(error))
                 if error.__traceback__ is not None:  # keep this wrapper out of what the program logs
                     error.__traceback__ = error.__traceback__.tb_next
                 raise
@@ -339,7 +335,7 @@ class Probe:
 
     def _may_have_delegated(self, call: Call) -> bool:
         """Return True if the call has left a new thread running, or was quick in a program that has helpers."""
-        return threading.active_count() > call.thread_count or (
+        return len(threads.started_threads()) > call.thread_count or (
             call.is_quick and self._idleness.has_helpers()
         )
 
@@ -356,7 +352,11 @@ class Probe:
         if isinstance(error, BUGS) or self._reported["aborted"] or (is_held and not is_outage):
             self._report("exception", function=function, traceback=traceback.format_exc(), held=is_held)
         self._report_work(
-            "ended", call, error=_describe(error), outage=is_outage, last_line=_last_line(error)
+            "ended",
+            call,
+            error=exceptions.describe(error),
+            outage=is_outage,
+            last_line=exceptions.last_line(error),
         )
 
     def _wrap_answer(self, answer: Callable[..., Any]) -> Callable[..., Any]:
@@ -364,13 +364,15 @@ class Probe:
             tag, multiple = answered_tag(answer.__name__, args, kwargs)
             self._check_process()
             self._report("answer")
-            if _is_typo(sys.exc_info()[1]):  # ``except Exception`` would reject every message because of it
+            if exceptions.is_typo(
+                sys.exc_info()[1]
+            ):  # ``except Exception`` would reject every message because of it
                 self._report("caught typo", traceback=traceback.format_exc())
             if isinstance(tag, int) and (tag or multiple):
                 self._note_answer(answer.__name__, channel, tag, multiple)
                 self._report_answer(answer.__name__)
             else:
-                self._report("bad tag", call=answer.__name__, **_calling_line())
+                self._report("bad tag", call=answer.__name__, **threads.calling_line())
             return answer(channel, *args, **kwargs)
 
         return basic_answer
@@ -395,7 +397,11 @@ class Probe:
             if not self._work_limit:
                 continue
             # The lab can only tell what follows an answer in the callback's thread and in the script itself.
-            if thread != threading.get_ident() or self._may_have_delegated(call) or _is_in_other_module():
+            if (
+                thread != threading.get_ident()
+                or self._may_have_delegated(call)
+                or threads.is_in_other_module()
+            ):
                 self._lose_sight()
             else:
                 error = sys.exc_info()[1]
@@ -403,8 +409,8 @@ class Probe:
                     "answered",
                     call,
                     is_ack=method == "basic_ack",
-                    error="" if error is None else _describe(error),
-                    lines=_script_lines(sys._getframe()),
+                    error="" if error is None else exceptions.describe(error),
+                    lines=threads.script_lines(sys._getframe()),
                     published=call.has_published,
                 )
 
@@ -418,7 +424,7 @@ class Probe:
             changes = self._holdings.changes
             with threads.current_frames() as frames:
                 busy = [thread for thread in self._calls.copy() if thread in frames] or frames
-                lines = sorted({line for thread in busy for line in _script_lines(frames[thread])[:1]})
+                lines = sorted({line for thread in busy for line in threads.script_lines(frames[thread])[:1]})
                 activities = set() if self._calls else self._idleness.activities(frames)
                 buffer_size = threads.full_buffer_size(frames)
             full_looks = full_looks + 1 if buffer_size else 0
@@ -444,7 +450,7 @@ class Probe:
         if self._reported["acknowledged"]:
             return
         error = sys.exc_info()[1]
-        is_bug = isinstance(error, BUGS) and not _is_deliberate(error)
+        is_bug = isinstance(error, BUGS) and not exceptions.is_deliberate(error)
         kind = "caught bug" if is_bug else "caught error"
         if error is not None and not self._reported[kind]:
             self._report(kind, traceback=traceback.format_exc())
@@ -485,7 +491,7 @@ class Probe:
 def _observe(owner: type, name: str, wrap: Callable[[Callable[..., Any]], Callable[..., Any]]) -> None:
     """Wrap a method for the program's calls. pika's adapters call those of the core classes underneath."""
     method = getattr(owner, name)
-    wrapped = wrap(method)
+    wrapped = functools.wraps(method)(wrap(method))
 
     @functools.wraps(method)
     def observed(*args: Any, **kwargs: Any) -> Any:
@@ -517,58 +523,3 @@ def _in_one_piece(plain_print: Callable[..., None]) -> Callable[..., None]:
         plain_print(text.getvalue(), end="", flush=options.get("flush", False))
 
     return print_whole
-
-
-def _describe(error: BaseException) -> str:
-    """Return an exception's class and the first line of its message: "ValueError: no address"."""
-    name = type(error).__name__
-    last_lines = "".join(traceback.format_exception_only(error))
-    message = last_lines.partition(f"{name}: ")[2].partition("\n")[0]
-    return f"{name}: {message}".removesuffix(": ")
-
-
-def _script_lines(frame: FrameType | None) -> list[int]:
-    """Return the script's lines on a thread's stack, innermost first, up to the call of a consumer's callback."""
-    return [caller.f_lineno for caller in _callers(frame) if threads.module_of(caller) == "__main__"]
-
-
-def _callers(frame: FrameType | None) -> Iterator[FrameType]:
-    """Yield the program's own frames on a thread's stack, up to the call of a consumer's callback."""
-    for caller in threads.stack(frame):
-        if caller.f_globals is globals() and caller.f_code.co_name == "on_message":
-            return
-        if caller.f_lineno and not threads.is_library(caller):
-            yield caller
-
-
-def _is_in_other_module() -> bool:
-    """Return True if the running callback has code of a module other than the script on its stack."""
-    return any(threads.module_of(caller) != "__main__" for caller in _callers(sys._getframe()))
-
-
-def _last_line(error: BaseException) -> int:
-    """Return the callback's line on which a normal exit or a lost connection ended it; 0 for any other error."""
-    is_exit = isinstance(error, SystemExit) and not error.code
-    trace = error.__traceback__.tb_next if error.__traceback__ else None
-    return trace.tb_lineno if trace and (is_exit or isinstance(error, OUTAGES)) else 0
-
-
-def _is_deliberate(error: BaseException) -> bool:
-    """Return True if the exception comes from a ``raise`` statement."""
-    trace = error.__traceback__
-    while trace is not None and trace.tb_next is not None:
-        trace = trace.tb_next
-    return trace is not None and dis.opname[trace.tb_frame.f_code.co_code[trace.tb_lasti]] == "RAISE_VARARGS"
-
-
-def _is_typo(error: BaseException | None) -> bool:
-    """Return True for an exception that a misspelled name causes, and that no message can cause."""
-    if isinstance(error, AttributeError):
-        return isinstance(error.obj, ModuleType)
-    return isinstance(error, NameError)
-
-
-def _calling_line() -> dict[str, object]:
-    """Return the file and line number of the code that called one of the wrappers."""
-    frame = next(_callers(sys._getframe()), sys._getframe())
-    return {"file": frame.f_code.co_filename, "line": frame.f_lineno}

@@ -27,7 +27,11 @@ _WAITS = {
     ("concurrent.futures.thread", "_worker"),
 }
 _PROMPT = re.compile(r"\s*input\(")
-_EMPTY_LOOP = re.compile(r"( *)while .*:\s+((time\.)?sleep\(.*\)|pass) *(#.*)?\n(?!\s*^\1 +\S)", re.MULTILINE)
+# A loop with one statement. If its condition compares anything, it may stand for work that lasts until a deadline.
+_EMPTY_LOOP = re.compile(
+    r"( *)while [^<>\n]*:\s+([\w.]*(sleep|process_data_events)\(.*\)|pass) *(#.*)?\n(?!\s*^\1 +\S)",
+    re.MULTILINE,
+)
 
 
 class Activity(Enum):
@@ -76,8 +80,39 @@ def is_library(frame: FrameType) -> bool:
     return package in ("pika", __package__) or package in sys.stdlib_module_names
 
 
-def activity_of(frame: FrameType, *, is_main: bool) -> Activity:
-    """Return what the thread with this innermost frame is doing."""
+def started_threads() -> list[threading.Thread]:
+    """Return the threads that the program has started, without pika's."""
+    others = (thread for thread in threading.enumerate() if thread is not threading.main_thread())
+    return [thread for thread in others if not thread.name.startswith("pika-")]
+
+
+def script_lines(frame: FrameType | None) -> list[int]:
+    """Return the script's lines on a thread's stack, innermost first, up to the call of a consumer's callback."""
+    return [caller.f_lineno for caller in _callers(frame) if module_of(caller) == "__main__"]
+
+
+def _callers(frame: FrameType | None) -> Iterator[FrameType]:
+    """Yield the program's own frames on a thread's stack, up to the call of a consumer's callback."""
+    for caller in stack(frame):
+        if (module_of(caller), caller.f_code.co_name) == (f"{__package__}.observer", "on_message"):
+            return
+        if caller.f_lineno and not is_library(caller):
+            yield caller
+
+
+def is_in_other_module() -> bool:
+    """Return True if the running callback has code of a module other than the script on its stack."""
+    return any(module_of(caller) != "__main__" for caller in _callers(sys._getframe()))
+
+
+def calling_line() -> dict[str, object]:
+    """Return the file and line number of the code that called one of the wrappers."""
+    frame = next(_callers(sys._getframe()), sys._getframe())
+    return {"file": frame.f_code.co_filename, "line": frame.f_lineno}
+
+
+def activity_of(frame: FrameType, *, may_loop: bool) -> Activity:
+    """Return what the thread with this innermost frame is doing. ``may_loop`` allows for ``LOOPING``."""
     if (module_of(frame), frame.f_code.co_name) in _WAITS and frame.f_locals.get("timeout") is None:
         return Activity.WAITING
     for caller in stack(frame):
@@ -88,20 +123,22 @@ def activity_of(frame: FrameType, *, is_main: bool) -> Activity:
             has_timeout = caller.f_locals.get("inactivity_timeout") is not None
             return Activity.UNKNOWN if has_timeout else Activity.RECEIVING
     # input() and sleep() have no frames of their own.
-    lines = linecache.getlines(frame.f_code.co_filename)
-    position = (frame.f_lineno or 1) - 1
-    if _PROMPT.match("".join(lines[position : position + 1])):
+    own = next(_callers(frame), frame)
+    lines = linecache.getlines(own.f_code.co_filename)
+    position = (own.f_lineno or 1) - 1
+    if own is frame and _PROMPT.match("".join(lines[position : position + 1])):
         return Activity.WAITING
     starts = (position, max(0, position - 1))
-    if is_main and any(_EMPTY_LOOP.match("".join(lines[start:])) for start in starts):
-        return Activity.LOOPING
+    if may_loop and any(_EMPTY_LOOP.match("".join(lines[start:])) for start in starts):
+        in_pika = any(module_of(caller) == "pika.adapters.blocking_connection" for caller in stack(frame))
+        return Activity.RECEIVING if in_pika else Activity.LOOPING
     return Activity.UNKNOWN
 
 
 def only_keeps_running(main_frame: FrameType) -> bool:
     """Return True if the main thread is waiting for something other than a task from a ``queue.Queue``."""
     reads_queue = any(module_of(caller) == "queue" for caller in stack(main_frame))
-    return not reads_queue and activity_of(main_frame, is_main=True) is not Activity.UNKNOWN
+    return not reads_queue and activity_of(main_frame, may_loop=True) is not Activity.UNKNOWN
 
 
 def full_buffer_size(frames: dict[int, FrameType]) -> int:
