@@ -213,6 +213,20 @@ def test_work_that_an_auto_ack_callback_passes_to_the_main_thread_is_not_counted
     assert (counts.handed_over, counts.done, counts.lost, logged()) == (COUNT, 0, 0, 0)
 
 
+@pytest.mark.parametrize(
+    ("ending", "status"), [("with connection: 1 / 0", "crashed"), ("os._exit(0)", "stopped")]
+)
+def test_the_exit_status_tells_a_crash_from_an_exit_whatever_the_connection_shows(lab, start, ending, status):
+    with live.Watch(lab, screen=Replay()) as view:
+        ada = start(SHAPES["consume"], ending)
+        lab.publish("tasks", tasks.equal(2, cost=0))
+        ada.wait(PATIENCE)
+        run = lab.finish(timeout=PATIENCE)
+    assert any(run.ledger.events({Kind.CRASHED})) == (status == "stopped")
+    assert view.scene["workers"][0]["status"] == status
+    assert run.explain().startswith("Ada crashed") == (status == "crashed")
+
+
 def test_a_run_waits_for_work_that_needs_no_ack(lab, start):
     start(SHAPES["consume"].replace('"tasks"', '"tasks", auto_ack=True'), f"time.sleep(0.3)\n{DONE}")
     lab.publish("tasks", tasks.equal(4, cost=0))

@@ -10,6 +10,7 @@ from typing import Any
 from labkit.base.words import listed, natural, prefetch_limit
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
+from labkit.ledger.notices import has_crashed
 from labkit.ledger.routing import Subscription
 from labkit.ledger.windows import window_at
 from labkit.live.scenes import captions
@@ -422,6 +423,9 @@ class Picture:
         cause = self.state.causes.get(worker.name)
         if worker.state == "crashed" and cause is not None and cause.action in EXIT_WORDS:
             return EXIT_WORDS[cause.action]
+        crashed = has_crashed(self.state.ledger.notices, worker.name) if self._final else None
+        if crashed is not None and worker.state in ("crashed", "stopped"):
+            return "crashed" if crashed else "stopped"
         if worker.status == "gone" and worker.name in self._seen.programs:
             return "crashed"
         if not status and tasks.busy:

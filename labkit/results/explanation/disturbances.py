@@ -12,6 +12,7 @@ from labkit.base.words import called
 from labkit.faults import speed_factor
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
+from labkit.ledger.notices import has_crashed
 from labkit.results.explanation.departures import Departure, deeds_of, deliveries_of, departures_of
 from labkit.results.explanation.intervention_text import Disturbance, Mishap, MissedCrash, Moment
 from labkit.results.explanation.trails import any_departures
@@ -105,13 +106,22 @@ def _what_happened(facts: RunFacts, departure: Departure, programs: Container[st
     if (closure := departure.closure) is not None:
         reason = called(as_plain_text(closure.code_and_reason.partition(". ")[0]), MAX_REASON_LENGTH)
         return Disturbance(_CLOSURES.get(closure.what, Mishap.CONNECTION_CLOSED), reason=reason)
-    if departure.kind is Kind.STOPPED:
+    # Only a program's last connection ends with its exit.
+    is_last = facts.once(_last_disconnects)[departure.worker] is departure
+    crashed = has_crashed(facts.ledger.notices, departure.worker) if is_last else None
+    if crashed and departure.kind is not Kind.DISCONNECTED:
+        return Disturbance(Mishap.CRASHED)
+    if departure.kind is Kind.STOPPED or (departure.kind is Kind.CRASHED and crashed is False):
         return Disturbance(Mishap.LEFT)
     if departure.kind is Kind.DISCONNECTED:
         return Disturbance(Mishap.DROPPED)
     if facts.records[departure.worker].work_hidden and departure.worker not in programs:
         return Disturbance(Mishap.VANISHED)
     return Disturbance(Mishap.CRASHED)
+
+
+def _last_disconnects(facts: RunFacts) -> dict[str, Departure]:
+    return {departure.worker: departure for departure in facts.once(departures_of)}
 
 
 def _settled_at(facts: RunFacts) -> float:
@@ -161,6 +171,8 @@ def _moment(facts: RunFacts, departure: Departure) -> tuple[Moment | None, int]:
     is_running = not last.result and last in departure.held
     if last.mode.probed:  # its work can outlast its channel and its connection
         is_running = last.ended is None or last.ended >= departure.time
+        # An exception that ends a program also ends its task, a moment earlier.
+        is_running |= last.result == Kind.FAILED and last in departure.held and departure.action is None
     if len({delivery.task for delivery in started}) == len(started):
         return Moment.DURING_TASK if is_running else Moment.AFTER_TASK, len(started)
     return Moment.DURING_ATTEMPT if is_running else Moment.AFTER_ATTEMPT, len(started)
