@@ -91,7 +91,7 @@ QUICK = (
     ("Unlimited", "deadly"),
     ("LimitedMany", "deadly"),
     ("IgnoresSeconds", "works"),
-    ("tutorial.py", "long"),
+    ("tutorial_blocking.py", "long"),
     ("ZombieCancelled", "cancelled"),
     ("ZombieClosed", "closed"),
     ("DropsKnownIds", "repeated"),

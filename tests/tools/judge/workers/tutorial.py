@@ -6,7 +6,7 @@ import time
 
 import pika
 
-connection = pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"]))
+connection = pika.Connection(pika.URLParameters(os.environ["AMQP_URL"]))
 channel = connection.channel()
 
 
@@ -19,4 +19,9 @@ def callback(ch, method, properties, body):
 
 channel.basic_qos(prefetch_count=1)
 channel.basic_consume(queue=sys.argv[2], on_message_callback=callback)
-channel.start_consuming()
+
+try:
+    while connection.is_open:
+        time.sleep(1)
+except KeyboardInterrupt:
+    connection.close()
