@@ -60,6 +60,38 @@ def reveal_where(lab: Lab, prediction: Prediction, run: Run) -> None:
     lesson.claims(lab, {"Ada got all six tasks": (shares.delivery_counts(run), {"Ada": 6, "Ben": 0})})
 
 
+def reveal_backlog(lab: Lab, prediction: Prediction, sent: dict[int, int], acked: dict[int, int]) -> None:
+    """Show the outcome for “A large backlog without a prefetch limit”. Both counts are by prefetch count."""
+    prefetches = list(sent)
+    first, last = prefetches[0], prefetches[-1]
+    happened = "about half"
+    if acked[first] <= sent[first] / 4:
+        happened = "almost none"
+    elif acked[first] >= sent[first] * 3 / 4:
+        happened = "almost all"
+    measurements = [
+        f"With {prefetch_limit(prefetch or None)}, the worker sent {plural(sent[prefetch], 'email')}, and"
+        f" RabbitMQ received {plural(acked[prefetch], 'ack')}."
+        for prefetch in prefetches
+    ]
+    prediction.reveal(
+        happened,
+        "pika's buffer holds 1,000 deliveries. Without a limit, RabbitMQ delivers more than that, and the thread"
+        " that talks to RabbitMQ gets stuck waiting for room. basic_ack only hands the ack to that thread, so it"
+        " returns without an error. With a prefetch of 1, the buffer never fills up.",
+        measured=" ".join(measurements),
+        restated=None,
+    )
+    lesson.claims(
+        lab,
+        {
+            "without a limit, most of the acks didn't reach RabbitMQ": Timed(acked[first] < sent[first] / 2),
+            # The kill can come between the last email and its ack.
+            "with a prefetch of 1, at most one ack was missing": sent[last] - acked[last] <= 1,
+        },
+    )
+
+
 def ask_ui_question(lab: Lab) -> None:
     """Ask the question that only the management UI can answer."""
     lesson.look(
