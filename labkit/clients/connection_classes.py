@@ -8,7 +8,7 @@ from pika.adapters import thread_safe_connection
 from pika.adapters.blocking_connection import BlockingChannel, BlockingConnection
 
 DIFFERENCE = (
-    "RabbitMQ's tutorials use pika.BlockingConnection, which delivers messages only while your program waits in one of"
+    "Older examples use pika.BlockingConnection, which delivers messages only while your program waits in one of"
     " its methods. This course uses pika.Connection, which delivers them on a background thread as soon as you call"
     " basic_consume."
 )
@@ -25,7 +25,7 @@ _REPLACEMENTS = {
     "connection": "Use the variable that holds your connection. You can call basic_ack from any thread.",
     "basic_recover": "To requeue every unacknowledged message, call channel.basic_nack(0, multiple=True).",
     "process_data_events": "Remove the call. To wait for a while, use time.sleep(seconds).",
-    "sleep": "Use time.sleep(seconds). The connection keeps sending heartbeats in the meantime.",
+    "sleep": "Use time.sleep(seconds). The connection has its own thread for talking to RabbitMQ.",
     "call_later": "Use threading.Timer(seconds, callback).start().",
     "remove_timeout": "Use a threading.Timer, and call its cancel method.",
 }
