@@ -81,6 +81,7 @@ def reveal_backlog(lab: Lab, prediction: Prediction, sent: dict[int, int], acked
         " returns without an error. With a prefetch of 1, the buffer never fills up.",
         measured=" ".join(measurements),
         restated=None,
+        explanation="Acks stall when RabbitMQ delivers more than the 1,000 messages that fit in pika's buffer.",
     )
     lesson.claims(
         lab,

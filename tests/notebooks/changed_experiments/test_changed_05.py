@@ -39,3 +39,11 @@ def test_a_crash_returns_as_many_tasks_as_the_prefetch_allows(learner):
     edits = {"crash-run": ("prefetch=10", "prefetch=4")}
     redelivered = "sum(delivery.redelivered for delivery in run.ledger.deliveries())"
     assert learner.explained("crash-outcome", edits, redelivered) in (3, 4)
+
+
+@pytest.mark.parametrize(("backlog", "stalls"), [(900, False), (1100, True)])
+def test_acks_stall_only_if_the_backlog_is_larger_than_pikas_buffer(learner, backlog, stalls):
+    shown = learner.outcome("backlog-outcome", {"backlog-run": ("backlog = 3000", f"backlog = {backlog}")})
+    sent, acked = learner.value("sent[0], acked[0]")
+    assert (acked < sent / 2) == stalls
+    assert f"sent {sent} emails, and RabbitMQ received {acked} ack" in shown
