@@ -203,7 +203,8 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
     """
     if left > 0 and experiment.programs.holds_work():
         return True
-    if experiment.programs.probes.work.is_busy() or experiment.programs.probes.has_unseen_work():
+    probes = experiment.programs.probes
+    if probes.work.is_busy() or probes.may_be_working(tasks_remain=left > 0):
         return True
     if any(_has_messages(session, queue) for queue in experiment.delay_queues):
         return True

@@ -135,8 +135,8 @@ class ProbedScript:
         if report := reports.get("buffer full"):
             yield Diagnosis(
                 f"{self.name} has filled pika's buffer of {report['size']:,} deliveries.",
-                "While the buffer is full, pika sends neither acks nor heartbeats. Use manual acks, and set a lower"
-                " limit before you subscribe, as in channel.basic_qos(prefetch_count=1).",
+                "While the buffer is full, pika sends neither acks nor heartbeats. Set a lower limit before you"
+                " subscribe, as in channel.basic_qos(prefetch_count=1). It has no effect with auto_ack=True.",
             )
         moved_on_at = reports.get("unanswered", {}).get("time", math.inf)
         if "answer" not in reports and time.time() - moved_on_at > FIRST_ACK_TIME and not self.diagnose():
@@ -223,6 +223,8 @@ class ProbedScript:
         traceback = last_traceback(report["traceback"]) or Traceback("an exception", report["traceback"])
         consequence = " before acknowledging the message" if report["held"] else ""
         what = f"{self.name} raised {traceback.short_name} in {report['function']}(){consequence}."
+        if "aborted" in self.reports.first:
+            what += " That made pika drop the connection."
         return Diagnosis(what, with_advice(traceback))
 
     def _quote(self, report: Report) -> str:

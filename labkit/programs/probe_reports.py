@@ -27,6 +27,7 @@ class ProbeReports:
         consumers: The tags of the consumers that the program has asked for, and that no tap has seen yet.
         queues: How often the program has asked to subscribe to each queue, in any way.
         idle: How the program's threads are waiting, as ``Activity`` values. Empty while any of them may be working.
+        was_idle: True if ``idle`` has ever had a value.
         unanswered: How many deliveries an idle program hasn't answered.
         lines: The lines of the script that were running at the last look.
         rejections: The reports of the rejections that came before the program's first ack.
@@ -40,6 +41,7 @@ class ProbeReports:
         self.consumers: set[str] = set()
         self.queues: Counter[str] = Counter()
         self.idle: list[str] = []
+        self.was_idle = False
         self.unanswered = 0
         self.lines: list[int] = []
         self.rejections: list[Report] = []
@@ -78,6 +80,7 @@ class ProbeReports:
         elif kind == "position":
             self.lines = report["lines"]
             self.idle = report["idle"]
+            self.was_idle |= bool(self.idle)
             self.unanswered = report["unanswered"]
         elif kind == "rejected":
             self.rejections.append(report)

@@ -51,6 +51,8 @@ def program_notes(
         for kind in ("thread crash", "bug in pool", "error in pool"):
             if kind in first and (traceback := last_traceback(first[kind]["traceback"])):
                 by_note[f"A thread in {{who}} raised `{traceback.short_name}`"].append(name)
+        if (report := first.get("ack despite error")) and not script.shows_work:
+            by_note[f"{{who}} sent an ack while handling `{report['name']}`"].append(name)
         if script.reports.unanswered and program.state == "running":
             by_note[_NEVER_ACKNOWLEDGED].append(name)
         if report := first.get("buffer full"):

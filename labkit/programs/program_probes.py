@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shutil
 import tempfile
+import time
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from pathlib import Path
 
@@ -79,6 +80,7 @@ class ProgramProbes:
         self._scripts: dict[Program, ProbedScript] = {}
         self._diagnosed: dict[Program, ProbedScript] = {}  # those whose mistakes are pointed out
         self._progress: object = None
+        self._states: dict[Program, tuple[object, float]] = {}  # with the time of the last change
 
     def start(
         self,
@@ -126,24 +128,28 @@ class ProgramProbes:
         script = self._scripts.get(program)
         return script is not None and bool(script.queue or script.reports.queues)
 
-    def has_unseen_work(self) -> bool:
-        """Return True if a diagnosed program may still be working on messages that needed no ack.
+    def may_be_working(self, *, tasks_remain: bool) -> bool:
+        """Return True if a diagnosed worker may be about to reconnect, or be doing a task that needs no more acks.
 
         It has finished once all of its threads are waiting, or once it has been silent for a long time.
         """
-        if not any(
-            record.work_hidden and record.automatic for record in self._ledger.worker_records().values()
-        ):
-            return False
+        has_auto_ack = any(record.automatic for record in self._ledger.worker_records().values())
         is_working = False
         for program, script in self._diagnosed.copy().items():
-            if program.state == "running" and script.has_begun and not script.shows_work:
-                is_idle = self._suspicions.has_lasted(
-                    ("idle", program), bool(script.reports.idle), IDLE_DELAY
-                )
-                is_silent = self._suspicions.has_lasted((program, hash(program.output)), True, SILENT_TIME)
-                is_working |= not (is_idle or is_silent)
+            if program.state != "running" or not (script.has_begun and self.is_worker(program)):
+                continue
+            # Some main loops never look idle, and a correct worker shouldn't have to wait for the silence.
+            can_look_idle = script.reports.was_idle or "subscribed" not in script.reports.first
+            if tasks_remain or (not script.shows_work and (has_auto_ack or can_look_idle)):
+                patience = IDLE_DELAY if script.reports.idle else SILENT_TIME
+                state = (len(self._ledger), program.output, script.reports.idle)
+                is_working |= self._seconds_unchanged(program, state) < patience
         return is_working
+
+    def _seconds_unchanged(self, program: Program, state: object) -> float:
+        if program not in self._states or self._states[program][0] != state:
+            self._states[program] = (state, time.monotonic())
+        return time.monotonic() - self._states[program][1]
 
     def stalled_programs(self) -> dict[Program, int]:
         """Return the programs that only wait for messages, with the number of deliveries that they haven't answered."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labkit.programs.diagnosis import Diagnosis, with_advice
-from labkit.programs.probe.observer import MAX_REJECTION_REPORTS
+from labkit.programs.probe.sitecustomize import MAX_REJECTION_REPORTS
 from labkit.programs.probe_reports import ProbeReports
 from labkit.programs.tracebacks import last_traceback
 

@@ -227,11 +227,30 @@ def test_the_exit_status_tells_a_crash_from_an_exit_whatever_the_connection_show
     assert run.explain().startswith("Ada crashed") == (status == "crashed")
 
 
-def test_a_run_waits_for_work_that_needs_no_ack(lab, start):
-    start(SHAPES["consume"].replace('"tasks"', '"tasks", auto_ack=True'), f"time.sleep(0.3)\n{DONE}")
-    lab.publish("tasks", tasks.equal(4, cost=0))
+@pytest.mark.parametrize(("option", "ack", "acknowledged"), [(", auto_ack=True", "", 0), ("", "ack()", 3)])
+def test_a_run_waits_for_work_that_needs_no_more_acks(lab, start, option, ack, acknowledged):
+    start(SHAPES["consume"].replace('"tasks"', f'"tasks"{option}'), f"{ack}\ntime.sleep(0.3)\n{DONE}")
+    lab.publish("tasks", tasks.equal(3, cost=0))
     counts = lab.finish(timeout=PATIENCE).counts
-    assert (counts.handed_over, counts.done, logged()) == (4, 0, 4)
+    assert (counts.done, counts.handed_over, logged()) == (acknowledged, 3 - acknowledged, 3)
+
+
+def test_a_run_waits_for_a_worker_that_is_about_to_reconnect(lab, start):
+    attempt = textwrap.indent(SHAPES["callback"].replace("=3", "=1"), "        ")
+    shape = (
+        f"while True:\n    try:\n{attempt}\n    except pika.exceptions.AMQPError:\n        time.sleep(1.5)"
+    )
+    start(shape.replace("method.delivery_tag", "1"), f"{DONE}\nack()")
+    lab.publish("tasks", tasks.equal(2, cost=0))
+    run = lab.finish(timeout=PATIENCE)
+    assert [closure.code for closure in run.ledger.closures()] == [406]
+    assert (run.counts.done, run.counts.done_twice, logged()) == (2, 1, 3)
+
+
+def test_an_ack_after_an_error_is_mentioned_even_if_the_work_is_hidden(lab, start):
+    start(SHAPES["consume"], "try:\n    int(body)\nexcept ValueError:\n    ack()")
+    lab.publish("tasks", tasks.equal(1, cost=0))
+    assert "`ValueError`" in lab.finish(timeout=PATIENCE).explain()
 
 
 def test_a_missing_ack_is_mentioned_while_the_worker_is_still_busy(lab, start, capsys, monkeypatch):

@@ -16,7 +16,7 @@ def test_a_script_with_a_lab_and_charts_loads_only_the_center():
     unused = {"labkit.compare", "labkit.tap.tap", "labkit.alerts", "labkit.setup.bootstrap", "matplotlib"}
     assert "labkit.clients.worker" in modules
     assert modules & unused == set()
-    assert sum(name.startswith("labkit") for name in modules) <= 226
+    assert sum(name.startswith("labkit") for name in modules) <= 227
 
 
 def test_the_first_cell_of_a_lesson_does_not_wait_for_matplotlib():

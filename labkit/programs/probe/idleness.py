@@ -60,7 +60,7 @@ class Idleness:
                 time.sleep(POLL_INTERVAL)
         return False
 
-    def activities(self, frames: dict[int, FrameType]) -> set[Activity]:
+    def activities(self, frames: dict[int, FrameType], *, owes_answers: bool) -> set[Activity]:
         """Return how the threads are waiting, or nothing if any of them may run before the next delivery."""
         main_thread = threading.main_thread()
         activities = set()
@@ -71,6 +71,9 @@ class Idleness:
             elif frame := frames.get(thread.ident or 0):
                 may_loop = thread is main_thread and thread.ident not in self._fetching_threads
                 activities.add(threads.activity_of(frame, may_loop=may_loop))
+        # After a timeout, the program may acknowledge a batch.
+        if owes_answers and Activity.PAUSING in activities:
+            return set()
         if Activity.UNKNOWN in activities or self._has_later_work():
             return set()
         return activities

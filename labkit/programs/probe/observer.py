@@ -36,9 +36,9 @@ from . import exceptions, threads
 from .exceptions import BUGS, OUTAGES
 from .holdings import Holdings, answered_tag
 from .idleness import Idleness
+from .sitecustomize import MAX_REJECTION_REPORTS
 
 NOT_FOUND = 404
-MAX_REJECTION_REPORTS = 200
 MAX_REMEMBERED_ANSWERS = 1000
 POSITION_INTERVAL = 0.2  # seconds between two looks at where the threads are
 SLOW_CALL = 0.09  # seconds, which is more than a callback needs to pass its message on
@@ -425,7 +425,10 @@ class Probe:
             with threads.current_frames() as frames:
                 busy = [thread for thread in self._calls.copy() if thread in frames] or frames
                 lines = sorted({line for thread in busy for line in threads.script_lines(frames[thread])[:1]})
-                activities = set() if self._calls else self._idleness.activities(frames)
+                unanswered = self._holdings.unanswered
+                activities = (
+                    set() if self._calls else self._idleness.activities(frames, owes_answers=unanswered > 0)
+                )
                 buffer_size = threads.full_buffer_size(frames)
             full_looks = full_looks + 1 if buffer_size else 0
             if full_looks == FULL_BUFFER_LOOKS:
@@ -436,7 +439,7 @@ class Probe:
             position: dict[str, object] = {
                 "lines": lines,
                 "idle": sorted(activity.value for activity in activities) if is_idle else [],
-                "unanswered": self._holdings.unanswered if is_idle else 0,
+                "unanswered": unanswered if is_idle else 0,
             }
             if position != reported:
                 self._report("position", UNLIMITED, **position)
@@ -445,6 +448,8 @@ class Probe:
     def _report_answer(self, call: str) -> None:
         if call == "basic_ack":
             self._report("acknowledged")
+            if isinstance(error := sys.exc_info()[1], Exception):
+                self._report("ack despite error", name=type(error).__name__)
         else:
             self._report("own rejection")
         if self._reported["acknowledged"]:

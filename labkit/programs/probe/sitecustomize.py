@@ -10,6 +10,7 @@ from pathlib import Path
 
 REPORT_VARIABLE = "LABKIT_PROBE_REPORT"
 WORK_VARIABLE = "LABKIT_PROBE_WORK"  # set if the lab wants reports about every delivery
+MAX_REJECTION_REPORTS = 200
 PACKAGE = "labkit_probe"
 
 

@@ -38,6 +38,7 @@ class Activity(Enum):
     """What a thread is doing."""
 
     RECEIVING = "receiving"  # it waits for a delivery, or keeps polling an empty queue
+    PAUSING = "pausing"  # it waits for a delivery, but runs again after a timeout
     WAITING = "waiting"  # for input or for another thread, without a timeout
     LOOPING = "looping"  # in a loop that only keeps the program running
     UNKNOWN = "unknown"  # it may be working
@@ -119,9 +120,8 @@ def activity_of(frame: FrameType, *, may_loop: bool) -> Activity:
         if not is_library(caller):
             break
         if (module_of(caller), caller.f_code.co_name) in _PIKA_LOOPS:
-            # After a timeout, the program may acknowledge a batch.
             has_timeout = caller.f_locals.get("inactivity_timeout") is not None
-            return Activity.UNKNOWN if has_timeout else Activity.RECEIVING
+            return Activity.PAUSING if has_timeout else Activity.RECEIVING
     # input() and sleep() have no frames of their own.
     own = next(_callers(frame), frame)
     lines = linecache.getlines(own.f_code.co_filename)

@@ -37,6 +37,9 @@ from labkit.results.explanation.trails import (
 from labkit.results.finding import Finding
 from labkit.results.run_facts.facts import RunFacts
 
+# Seconds that a callback may take to return after an ack, which may be what closed its channel
+ACK_TIME = 0.05
+
 
 def _successors(facts: RunFacts) -> dict[Delivery, Delivery]:
     """Return the next delivery of the same task, for each delivery that has one."""
@@ -142,7 +145,7 @@ def _repetition(facts: RunFacts, trails: list[Trail]) -> tuple[Repetition, list[
 
 
 def _is_after(delivery: Delivery, departure: Departure) -> bool:
-    return delivery.taken_back is not None and (delivery.ended or 0.0) > departure.time
+    return delivery.taken_back is not None and (delivery.ended or 0.0) > departure.time + ACK_TIME
 
 
 def _dropped_acks(facts: RunFacts) -> Iterator[MaybeRepeated]:

@@ -21,7 +21,7 @@ MAX_FACTOR = 10  # beyond that, the faster worker's time is too short to measure
 _NOTICES = {
     NoticeKind.EXITED: "{who} crashed with `{detail}`",
     NoticeKind.STILL_PUBLISHING: "The run ended while {who}, which had published tasks, was still running",
-    NoticeKind.HANDS_OFF: "The lab couldn't follow the work in {who}, so it can't tell when each task was finished",
+    NoticeKind.HANDS_OFF: "The lab couldn't follow the work in {who}, so it can't tell whether each task succeeded",
     NoticeKind.SECOND_ANSWER: "{who} {answers}, but each delivery can only be answered once",
     NoticeKind.SECOND_SUBSCRIPTION: (
         "{who} subscribed to {queue} more than once, and every call to `basic_consume` adds a consumer"

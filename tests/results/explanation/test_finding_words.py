@@ -196,7 +196,7 @@ WORDS = {
         "The run ended while shop.py, which had published tasks, was still running"
     ),
     surprise.Noticed(NoticeKind.HANDS_OFF, ADA): (
-        "The lab couldn't follow the work in Ada, so it can't tell when each task was finished"
+        "The lab couldn't follow the work in Ada, so it can't tell whether each task succeeded"
     ),
     surprise.Noticed(NoticeKind.SECOND_ANSWER, ADA, "basic_ack basic_ack"): (
         "Ada acknowledged a message twice, but each delivery can only be answered once"
