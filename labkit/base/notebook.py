@@ -24,6 +24,11 @@ def in_notebook() -> bool:
     return getattr(shell, "kernel", None) is not None
 
 
+def kernel_is_shutting_down() -> bool:
+    """Return True if this process is a kernel that has been asked to exit. This works in any thread, and at exit."""
+    return in_notebook() and bool(sys.modules["IPython"].get_ipython().exit_now)
+
+
 def runs_for_readers() -> bool:
     """Return True if this notebook's outputs go into a report or a website, whose readers have no kernel."""
     return bool(os.environ.get(FOR_READERS_VARIABLE))

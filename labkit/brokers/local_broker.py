@@ -14,6 +14,7 @@ from pika.exceptions import AMQPError
 
 from labkit.base.ca_file import trusting
 from labkit.base.log import ignoring
+from labkit.base.notebook import kernel_is_shutting_down
 from labkit.base.ports import LOOPBACK
 from labkit.base.words import duration, listed
 from labkit.brokers import connection
@@ -85,7 +86,7 @@ class LocalBroker(Broker):
         """Start every node that is down, or those that are named; return when they accept messages.
 
         Raises BrokerStartError with the end of the output if that takes more than ``timeout`` seconds (without a
-        download), PortTakenError if there are no free ports.
+        download), PortTakenError if there are no free ports, and BrokerError in a kernel that is shutting down.
         """
         with self._state.locked(timeout):
             self._start(self.select_nodes(*nodes), timeout, on_progress)
@@ -204,6 +205,7 @@ class LocalBroker(Broker):
     # ---- starting -----------------------------------------------------------------------------
 
     def _start(self, nodes: Sequence[str], timeout: float, on_progress: ProgressCallback) -> None:
+        _refuse_during_shutdown()
         self.login.choose()
         self._take_over(timeout, on_progress)
         self.resume(*nodes)
@@ -282,6 +284,7 @@ class LocalBroker(Broker):
         """
         checked = 0.0
         while not self.is_up(node):
+            _refuse_during_shutdown()
             if time.monotonic() > checked + self._running_interval:
                 if node not in self._running(node):
                     return False
@@ -315,16 +318,17 @@ class LocalBroker(Broker):
     def _stop(
         self, nodes: Sequence[str], timeout: float, on_progress: ProgressCallback, *, restarting: bool = False
     ) -> None:
+        began = time.monotonic()
         if running := self._running(*nodes):
-            began = time.monotonic()
             on_progress(f"Stopping {self._describe(running)}…")
             self._state.update(last_up=list(self._running()))  # without a node that died by itself
             if restarting:
                 self._state.update(restarting=True)
             self.resume(*running)  # a frozen process does not react
             self._end(running, timeout)
-            on_progress(f"Stopped {self._describe(running)} (took {duration(time.monotonic() - began)}).")
         self._note_end(nodes, restarting=restarting)
+        if running:
+            on_progress(f"Stopped {self._describe(running)} (took {duration(time.monotonic() - began)}).")
 
     def _describe(self, nodes: Collection[str]) -> str:
         if len(self.nodes) == 1:
@@ -354,3 +358,9 @@ class LocalBroker(Broker):
             if port != kept[name] and name not in fixed and name.endswith(("amqp", "management")):
                 on_progress(f"Port {kept[name]} is in use, so this broker will use {port} instead.")
         return ports
+
+
+def _refuse_during_shutdown() -> None:
+    """Raise BrokerError in a kernel that is shutting down, because the whole lab may be stopping with it."""
+    if kernel_is_shutting_down():
+        raise BrokerError("RabbitMQ wasn't started, because this notebook's kernel is shutting down.")

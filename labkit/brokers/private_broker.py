@@ -39,7 +39,7 @@ PORTS_RELEASED = 5.0  # seconds until the ports of an ended process are free aga
 EPMD_TIMEOUT = 5.0  # seconds until epmd has opened its port, and until it, or a leftover node, has ended
 ERL_CALL_TIMEOUT = 5.0  # seconds for a call that takes milliseconds
 MIN_FREE_BYTES = node_config.DISK_FREE_LIMIT  # with less, RabbitMQ wouldn't accept any messages
-ERLANG_PROCESSES = ("epmd", "beam", "erl.exe")  # how their names start
+ERLANG_PROCESSES = ("epmd", "rabbitmq-server", "beam", "erl.exe")  # how their names start
 MNESIA_QUEUES = "rabbit_durable_queue.DCD"  # the file of Mnesia's table of queues
 
 
@@ -293,6 +293,8 @@ class PrivateBroker(LocalBroker):
         started = processes.with_environment(ERLANG_PROCESSES, "RABBITMQ_MNESIA_BASE", base)
         for process in {*filter(None, [self._epmd()]), *started} - kept:
             processes.end(process, EPMD_TIMEOUT)
+            if processes.running(process):  # Erlang misses a SIGTERM that arrives early in its boot
+                processes.kill(process)
 
     def _database(self, node: str) -> Path:
         """Return the folder with a node's tables and messages."""

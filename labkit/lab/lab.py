@@ -1128,7 +1128,7 @@ class Lab:
     # --- cleanup ----------------------------------------------------------------------------
 
     def abandon(self) -> None:
-        """End the experiment and empty its queues, as an interrupt does. If the lab killed the broker, restart it."""
+        """End the experiment and empty its queues, as an interrupt does. If the broker is down, restart it."""
         # An interrupt is not answered with another error.
         with sigint_masked(), ignoring(LabError):
             queues = self._experiment.queues
@@ -1136,6 +1136,7 @@ class Lab:
                 self.begin()
             finally:
                 if self.broker.can_restart and not self.broker.running():
+                    open_labs.wait_for_shutdown_request()
                     self.broker.start(on_progress=self._session.say)
                 # Purging while another thread closes the lab would re-create its virtual host.
                 with self._begin_lock:

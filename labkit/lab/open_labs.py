@@ -11,6 +11,7 @@ import contextlib
 import functools
 import signal
 import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
@@ -21,6 +22,7 @@ from labkit.errors import BrokenProgramError, LabError
 F = TypeVar("F", bound=Callable[..., Any])
 Tap = Any  # a ``LabTap``: that module's lab is built on this one
 _open: dict[str, Any] = {}  # each ``Lab`` by its lesson
+SHUTDOWN_REQUEST_DELAY = 1.0  # seconds; the request normally follows the interrupt within milliseconds
 
 
 def add(lab: Any) -> None:
@@ -92,6 +94,15 @@ def abandon_if_interrupted(method: F) -> F:
             raise
 
     return call  # type: ignore[return-value]
+
+
+def wait_for_shutdown_request() -> None:
+    """Wait until it's clear whether this kernel lives on: Jupyter also interrupts a kernel before shutting it down."""
+    if not notebook.in_notebook():
+        return
+    deadline = time.monotonic() + SHUTDOWN_REQUEST_DELAY
+    while not notebook.kernel_is_shutting_down() and time.monotonic() < deadline:
+        time.sleep(0.01)
 
 
 @contextlib.contextmanager

@@ -17,7 +17,8 @@ def restore_at_exit(broker: Broker, close_labs: Callable[[], None]) -> None:
     """Remember the state of a cluster, and restore it when Python ends.
 
     Only a cluster that does not exist yet is deleted then: one that exists may contain messages that are needed.
-    ``close_labs`` closes this process's labs, which also starts the nodes again that a lesson has killed.
+    ``close_labs`` closes this process's labs, which also starts the nodes again that a lesson has killed, except in
+    a kernel that is shutting down.
     """
     if not broker.can_restart or len(broker.nodes) == 1 or _key(broker) in _found_up:
         return  # the single broker serves all lessons, and so outlives each of them

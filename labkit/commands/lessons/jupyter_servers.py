@@ -26,6 +26,7 @@ from labkit.base.progress import say
 from labkit.errors import SetupError
 from labkit.setup import bootstrap, jupyter_settings, lesson_copies
 from labkit.setup.jupyter_settings import FIRST_PAGE, FIRST_PORT
+from labkit.setup.kernel_leftovers import KernelLeftovers
 
 HOME = bootstrap.STATE / "jupyter"
 RUNTIME = HOME / "runtime"
@@ -108,9 +109,9 @@ class JupyterLauncher:
     """Starts a JupyterLab, and starts it again after ``start()``; ``process`` is the latest one."""
 
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
-        self._command, self._environment = command, environment
+        self.leftovers = KernelLeftovers()
+        self._command, self._environment = command, {**environment, **self.leftovers.variables}
         self.starts, self.token = 0, ""
-        self._stop_requested = False
         self.start()
 
     def start(self) -> None:
@@ -134,11 +135,10 @@ class JupyterLauncher:
         while self.process.poll() is None:
             time.sleep(EXIT_POLL_INTERVAL)
 
-    def request_stop(self) -> None:
+    def _request_stop(self) -> None:
         """Ask the server to shut down its kernels and exit, without waiting for that."""
-        if self._stop_requested or self.process.poll() is not None:
+        if self.process.poll() is not None:
             return
-        self._stop_requested = True
         if HAS_SIGTERM:
             self.process.terminate()
             return
@@ -154,13 +154,14 @@ class JupyterLauncher:
             self._kill()
 
     def stop(self) -> None:
-        """Stop the server and its kernels. Kill them if that takes more than ``END_TIMEOUT`` seconds."""
-        self.request_stop()
+        """Stop the server, its kernels and whatever they started. They're killed after ``END_TIMEOUT`` seconds."""
+        self._request_stop()
         try:
             self.process.wait(END_TIMEOUT)
         except subprocess.TimeoutExpired:
             self._kill()
             self.process.wait()
+        self.leftovers.stop()
 
     def _kill(self) -> None:
         with ignoring(psutil.NoSuchProcess):
@@ -200,7 +201,7 @@ def jupyterlab(
         f"--ServerApp.port_retries={0 if port else PORTS_TRIED}",
         f"{ROOT_OPTION}{root or lesson_copies.MINE.parent}",
         "--KernelManager.transport_encryption=auto",  # otherwise every local user could read what notebooks print
-        "--KernelManager.shutdown_wait_time=30",  # seconds; lesson 09 restores a cluster when its kernel ends
+        "--KernelManager.shutdown_wait_time=30",  # seconds; lesson 09 stops its cluster when its kernel exits
         *options,
         "--no-browser",  # it would open the lesson before the broker is ready
         *(["--allow-root"] if sys.platform != "win32" and os.geteuid() == 0 else []),

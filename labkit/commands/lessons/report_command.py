@@ -24,6 +24,7 @@ from labkit.base.progress import say
 from labkit.base.words import plural
 from labkit.commands.lessons import start_command
 from labkit.commands.shared import arguments
+from labkit.commands.shared.interrupts import single_interrupt
 from labkit.errors import SetupError, UsageError
 from labkit.setup import system_packages
 from labkit.setup.course_folder import NOTEBOOKS, lesson_folder
@@ -76,6 +77,7 @@ def run(args: argparse.Namespace) -> int:
     from labkit.base.user_files import check_destination, save_files
     from labkit.lesson import handout
     from labkit.lesson.handout.saved_work import saved_work
+    from labkit.setup.kernel_leftovers import stopping_leftovers
 
     start_command.inspect_course()
     args.to = args.to or copies_folder() / "report"
@@ -87,11 +89,12 @@ def run(args: argparse.Namespace) -> int:
     saved, notebooks = {path: _saved(path) for path in paths}, []
     # A notebook can be saved again while another one runs.
     saved_at = {path: path.stat().st_mtime for path in paths}
-    with contextlib.ExitStack() as undo:
+    with single_interrupt(), contextlib.ExitStack() as undo:
         if unrun := [path for path in paths if saved[path] is None]:
             minutes = max(1, round(len(unrun) * SECONDS_EACH / 60))
             say(f"Running {plural(len(unrun), 'lesson')}. This takes about {plural(minutes, 'minute')}.")
             undo.enter_context(arguments.broker_meanwhile(yes=args.yes))
+            undo.enter_context(stopping_leftovers())
         for path in paths:
             if path in unrun:
                 say(f"Running {path.stem}…")

@@ -9,7 +9,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import importlib
-import signal
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -21,6 +20,7 @@ from labkit.base.typed_commands import shell_word
 from labkit.base.words import listed
 from labkit.commands.lessons import presentation
 from labkit.commands.shared import address_option, arguments
+from labkit.commands.shared.interrupts import ignore_interrupts, single_interrupt
 from labkit.commands.shared.invalid_arguments import InvalidArgumentsError
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
@@ -29,6 +29,7 @@ from labkit.setup.jupyter_settings import FIRST_PORT, lesson_page
 from labkit.setup.lesson_copies import Copies
 
 if TYPE_CHECKING:
+    from labkit.brokers import Broker
     from labkit.teaching.classroom.voting.server import VotingServer
 
 # Only the playground needs Voila's server extension, which takes a fifth of the server's start.
@@ -115,11 +116,12 @@ def serve(
     """Do what ``run`` does, and open this ``page`` of JupyterLab's server, which is printed under ``name``.
 
     ``options`` are further options of the server. With a ``root``, it shows that folder instead of the learner's
-    copies. The slides report to the ``voting`` server. Raises SetupError if the server ends by itself.
+    copies. The slides report to the ``voting`` server. Raises SetupError if the server crashes.
     """
     if bootstrap.reason_to_rebuild() and bootstrap.missing([bootstrap.REQUIREMENTS]):
         _require_free(args.port)  # before the installation, which can take minutes
-    with contextlib.ExitStack() as undo:
+    # The broker stops last, when no kernel is left that could use it or start it again.
+    with single_interrupt(), contextlib.ExitStack() as after_jupyter, contextlib.ExitStack() as undo:
         with contextlib.ExitStack() as download:
             arguments.ensure_environment(args, download)
             from labkit.commands.lessons import jupyter_servers
@@ -135,6 +137,7 @@ def serve(
             jupyter = undo.enter_context(
                 jupyter_servers.jupyterlab(args.port, page, options, root, voting_url=voting_url)
             )
+            undo.callback(ignore_interrupts)
             # The broker's start needs these. They're slow to import, so that doesn't wait for the download.
             importlib.import_module("labkit.brokers")
             if not arguments.node_directory().exists():
@@ -142,12 +145,13 @@ def serve(
         broker = arguments.find_broker(yes=args.yes)
         ours = broker_use.register(broker)
         if ours:
-            undo.callback(broker_use.release, broker)
-            undo.callback(jupyter.request_stop)  # both end at the same time
-            undo.callback(ignore_signals)  # runs first, so that a second Ctrl-C does not interrupt the others
+            after_jupyter.callback(broker_use.release, broker)
+        else:
+            after_jupyter.callback(_report_if_down, broker)
         if broker.was_moved or not broker.running():
             with waiting("RabbitMQ is starting"):
                 broker.start(on_progress=say)
+        jupyter.leftovers.include_new_brokers()
         url = jupyter_servers.wait_until_ready(jupyter, page)
         try:
             if not args.no_browser:
@@ -169,13 +173,21 @@ def serve(
                 + (" and RabbitMQ." if ours else ". RabbitMQ was already running and will stay up.")
             )
             jupyter.wait()
-            raise SetupError(
-                "JupyterLab has exited.",
-                do=f"If you didn't shut it down, check its log: {jupyter_servers.log()}",
-            )
+            if jupyter.process.returncode:
+                raise SetupError(
+                    "JupyterLab exited unexpectedly.", do=f"Check its log: {jupyter_servers.log()}"
+                )
+            say_if_possible("\nJupyterLab was shut down.")
         except KeyboardInterrupt:
             say_if_possible("\nStopping JupyterLab and everything it started…")
+    say_if_possible("The lab has stopped.")
     return 0
+
+
+def _report_if_down(broker: Broker) -> None:
+    """Say so if a broker that was meant to stay up is down, as it is when the lab stops in the middle of a restart."""
+    if broker.can_restart and not broker.running():
+        say_if_possible("RabbitMQ isn't running anymore. To start it, run `python3 -m labkit broker start`.")
 
 
 def inspect_course() -> None:
@@ -201,10 +213,3 @@ def _require_free(port: int | None) -> None:
             ours = False
         program = "this lab's own JupyterLab, started from another terminal" if ours else "another program"
         raise PortTakenError(f"Port {port} is in use by {program}.", do="Choose another port with --port.")
-
-
-def ignore_signals() -> None:
-    """Ignore Ctrl-C and its like from now on, so that nothing interrupts the clean-up."""
-    for name in ("SIGINT", "SIGTERM", "SIGHUP"):
-        if hasattr(signal, name):
-            signal.signal(getattr(signal, name), signal.SIG_IGN)

@@ -23,6 +23,7 @@ from labkit.base.log import ignoring
 from labkit.base.paths import not_writable, state_directory, write_private
 from labkit.base.progress import say_if_possible
 from labkit.base.shared_files import read_shared
+from labkit.commands.shared.interrupts import ignore_interrupts, single_interrupt
 
 if TYPE_CHECKING:
     from labkit.brokers import Broker
@@ -55,8 +56,10 @@ def release(broker: Broker, on_progress: Callable[[str], object] = say_if_possib
     if any(map(_names_running_command, folder.glob("*"))):
         say_if_possible("RabbitMQ will keep running, because the lab is still using it in another terminal.")
         return
-    broker.stop(on_progress=on_progress)
-    forget(broker)
+    with single_interrupt():
+        ignore_interrupts()
+        broker.stop(on_progress=on_progress)
+        forget(broker)
 
 
 def forget(broker: Broker) -> None:

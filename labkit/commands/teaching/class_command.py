@@ -21,6 +21,7 @@ from labkit.base.progress import say, say_if_possible, waiting
 from labkit.base.words import some
 from labkit.commands.lessons import start_command
 from labkit.commands.shared import address_option, arguments
+from labkit.commands.shared.interrupts import ignore_interrupts, single_interrupt
 from labkit.commands.shared.invalid_arguments import InvalidArgumentsError, blaming_arguments
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
@@ -108,12 +109,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 @contextlib.contextmanager
 def _until_ctrl_c() -> Iterator[None]:
-    """End the block at Ctrl-C. Another Ctrl-C must not interrupt the end of the servers, which can take a minute."""
+    """End the block at Ctrl-C. Say so right away, because stopping the servers can take a minute."""
     try:
         yield
     except KeyboardInterrupt:
-        start_command.ignore_signals()
         say_if_possible("\nStopping the class…")
+    finally:
+        ignore_interrupts()
 
 
 def run(args: argparse.Namespace) -> int:
@@ -144,7 +146,10 @@ def run(args: argparse.Namespace) -> int:
         if not os.environ.get("LABKIT_AMQP_URL"):
             # A broker of the class's own, on which the user guest has a secret password.
             os.environ |= {"LABKIT_BROKER": "node", "LABKIT_PRIVATE": "1", "LABKIT_HOME": str(HOME)}
-        return _hold(args, sandbox, address, certificate)
+        with single_interrupt():
+            _hold(args, sandbox, address, certificate)
+            say_if_possible("The class has stopped.")
+    return 0
 
 
 def _chosen_certificate(args: argparse.Namespace, address: str | None) -> OwnCertificate | None:
@@ -189,7 +194,7 @@ def _available_sandbox() -> Sandbox | None:
 
 def _hold(
     args: argparse.Namespace, sandbox: Sandbox | None, address: str | None, certificate: OwnCertificate | None
-) -> int:
+) -> None:
     """Start the broker, the hub and all servers, and run until Ctrl-C or SIGTERM."""
     from labkit import management
     from labkit.lesson.votes import CHECK
@@ -250,12 +255,11 @@ def _hold(
                     "The class's JupyterHub exited unexpectedly.", do=f"See the log in {hub.log}."
                 )
         except KeyboardInterrupt:
-            say("\nStopping the class…")
+            say_if_possible("\nStopping the class…")
         finally:
             if broker.kind == "remote":  # it may serve others: leave nothing on it
                 with management.of(broker) as api:
                     accounts.delete_accounts(roster, broker, api)
-    return 0
 
 
 def _say_address(hub: Hub, certificate: OwnCertificate | None) -> None:

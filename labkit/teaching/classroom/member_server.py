@@ -13,6 +13,7 @@ from pathlib import Path
 from labkit.base.paths import backup_path, hub_user
 from labkit.base.progress import say
 from labkit.brokers.private_broker import PrivateBroker
+from labkit.setup.kernel_leftovers import stopping_leftovers
 from labkit.setup.lesson_copies import Copies, copies_folder
 from labkit.teaching.classroom import overview
 from labkit.teaching.classroom.roster import TEACHER
@@ -63,8 +64,9 @@ def main() -> None:
     update_folder(folder, for_teacher=hub_user() == TEACHER)
     sys.argv[1:1] = ["jupyterhub.singleuser", f"--ServerApp.cookie_secret_file={folder / COOKIE_SECRET}"]
     try:
-        # fast_jupyter saves two seconds for each of thirty servers.
-        runpy.run_module("labkit.setup.fast_jupyter", run_name="__main__", alter_sys=True)
+        with stopping_leftovers():
+            # fast_jupyter saves two seconds for each of thirty servers.
+            runpy.run_module("labkit.setup.fast_jupyter", run_name="__main__", alter_sys=True)
     finally:
         stop_own_brokers(folder)
 

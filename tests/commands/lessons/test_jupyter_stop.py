@@ -6,6 +6,7 @@ import sys
 
 import pytest
 from support.base.servers import without_proxy
+from support.waiting import FOREVER
 
 from labkit.commands.lessons import jupyter_servers
 
@@ -15,7 +16,7 @@ def without_sigterm(tmp_path, monkeypatch):
     monkeypatch.setattr(jupyter_servers, "HAS_SIGTERM", False)
     monkeypatch.setattr(jupyter_servers, "HOME", tmp_path)
     monkeypatch.setattr(jupyter_servers, "RUNTIME", tmp_path / "runtime")
-    monkeypatch.setattr(jupyter_servers, "END_TIMEOUT", 120)
+    monkeypatch.setattr(jupyter_servers, "END_TIMEOUT", FOREVER)
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="SIGINT stands in for the console's Ctrl-C")
@@ -33,7 +34,7 @@ def test_a_jupyterlab_that_does_not_answer_yet_is_killed_without_waiting():
     never_answers = [sys.executable, "-c", "import time; time.sleep(3600)"]
     server = jupyter_servers.JupyterLauncher(never_answers, os.environ)
     try:
-        server.request_stop()
-        assert server.process.wait(120) != 0
+        server.stop()
+        assert server.process.returncode != 0
     finally:
         server.process.kill()

@@ -151,7 +151,6 @@ def test_the_reason_is_printed_if_a_remote_broker_does_not_answer(monkeypatch, c
     monkeypatch.setattr(start_command.arguments, "ensure_environment", lambda args, download: None)
     monkeypatch.setattr(start_command, "Copies", Mock())
     monkeypatch.setattr(servers_of_ours, "jupyterlab", MagicMock())
-    monkeypatch.setattr(start_command, "ignore_signals", lambda: None)
     assert labkit_here("start") == 1
     said = capsys.readouterr().err
     assert "can't stop" not in said and "No broker is listening at 127.0.0.1" in said

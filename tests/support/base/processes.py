@@ -1,6 +1,7 @@
 """Processes as tests ask after them: each may end while it is looked at."""
 
 import contextlib
+from pathlib import Path
 
 import psutil
 
@@ -29,4 +30,14 @@ def listening(processes):
         with contextlib.suppress(psutil.NoSuchProcess):
             entries = each.net_connections(kind="inet")
             found |= {tuple(entry.laddr) for entry in entries if entry.status == psutil.CONN_LISTEN}
+    return found
+
+
+def running_in(home):
+    """The running processes whose LABKIT_HOME is this folder or inside it, each with its command line."""
+    found = {}
+    for process in psutil.process_iter():
+        with contextlib.suppress(psutil.Error):
+            if Path(process.environ().get("LABKIT_HOME", "")).is_relative_to(home) and not dead(process):
+                found[process] = " ".join(process.cmdline())[:200]
     return found
