@@ -108,7 +108,8 @@ class Learner:
         self.cells = [cell for cell in core(lesson).cells if kind_of(cell)]
         if chance.random() < 0.7:  # the exercise comes last, where few stops would reach it
             self.cells.sort(key=lambda cell: kind_of(cell) not in ("setup", "exercise"))
-        candidates = [cell for cell in self.cells[1:] if moment == "any" or kind_of(cell) == "experiment"]
+        # A stop in the first two cells would have no work to lose.
+        candidates = [cell for cell in self.cells[2:] if moment == "any" or kind_of(cell) == "experiment"]
         self.last_cell = chance.choice(candidates)
         self.delay = chance.uniform(0, MAX_DELAY[moment])
         self.work = []
@@ -152,6 +153,9 @@ class Learner:
             self.wait(shown.get_by_text("Correct").count)
         elif kind == "prediction":
             self.predict(cell, shown)
+            # Without this pause, most stops would come too soon for the answer to count.
+            read_until = time.monotonic() + self.chance.uniform(SAVED_AFTER / 2, SAVED_AFTER)
+            self.wait(lambda: time.monotonic() > read_until)
 
     def type(self, key, text):
         """Put the cursor into the active cell, press this key together with Control, and type the text."""
