@@ -200,9 +200,7 @@ def is_on_disk(work, notebook):
     if work.kind == "run":
         return cell.execution_count is not None
     if work.kind == "prediction":
-        return any(
-            work.text in str(data) for output in cell.outputs for data in output.get("data", {}).values()
-        )
+        return any(output.get("metadata", {}).get("labkit_answer") == work.text for output in cell.outputs)
     return work.text in cell.source
 
 
