@@ -33,7 +33,7 @@ __all__ = [
 def work_queue(lab: Lab) -> None:
     """Show lesson 00's hands-on panel, with the picture next to a scrolling load chart.
 
-    You publish tasks with a click, and stop and start the only worker.
+    You publish tasks with a click, and stop, kill and restart the only worker.
     """
     show_hands_on(lab, hands_on_setup.FIRST_STEPS)
 

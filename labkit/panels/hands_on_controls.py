@@ -58,22 +58,14 @@ def _button(label: str, action: str, value: str, hint: str, *, available: bool =
     return {"label": label, "action": action, "value": value, "hint": hint, "available": available}
 
 
-def shortcut(edition: Edition) -> dict[str, str]:
-    """Return the action of the workers' buttons that the arrow keys go to, and the line that says so."""
-    action, label, _ = WORKER_BUTTONS[1] if edition.advanced else WORKER_BUTTONS[0]
-    return {"action": action, "hint": f"Press ↓ to go to {label}"}
-
-
 def worker_buttons(
     edition: Edition, running: Collection[str], statuses: Mapping[str, str], result: str
 ) -> dict[str, Any]:
     """Return the buttons on the workers' cards, in the form of ``live.faults.Buttons.state``."""
-    buttons = WORKER_BUTTONS if edition.advanced else WORKER_BUTTONS[:1]
-    actions = [action for action, _, _ in buttons]
     targets = []
     for name in edition.names:
         if name in running:
-            targets.append([name, name, actions])
+            targets.append([name, name, ["stop", "kill"]])
         elif statuses.get(name) == "stopping":
-            targets.append([name, name, actions[1:]])
-    return {"targets": targets, "faults": buttons, "result": result, "onCards": True}
+            targets.append([name, name, ["kill"]])
+    return {"targets": targets, "faults": WORKER_BUTTONS, "result": result, "onCards": True}

@@ -47,7 +47,7 @@ def killed(name: str, held: Sequence[Delivery], *, broker_down: bool) -> str:
         return f"You killed {name}, and {lost} lost because of auto-ack."
     if broker_down:
         return f"You killed {name}."
-    return f"You killed {name}, so RabbitMQ requeued {plural(len(held), 'unacknowledged task')}."
+    return f"You killed {name}, so {plural(len(held), 'task')} went back to the queue."
 
 
 def worker_settings(setup: Setup, changed: str) -> str:

@@ -268,8 +268,7 @@ class HandsOnPanel:
             has_room=len(running) < len(edition.names),
             can_restart=workbench is None or workbench.can_restart,
         )
-        shortcut = controls.shortcut(edition)
-        state = {"rows": rows, "on": is_on, "questions": self._questions, "shortcut": shortcut}
+        state = {"rows": rows, "on": is_on, "questions": self._questions}
         self.toolbar.state = json.dumps(state)
 
     def _show_off(self, workbench: Workbench | None) -> None:

@@ -43,7 +43,7 @@ def switch_value(name: str, label: str) -> Any:
 
 @dataclass(frozen=True)
 class Edition:
-    """One version of the panel. Only an ``advanced`` one has the switches, Kill and Restart."""
+    """One version of the panel. Only an ``advanced`` one has the switches and can restart the broker."""
 
     names: tuple[str, ...]  # of the possible workers
     first_workers: int
@@ -77,6 +77,7 @@ FIRST_STEPS = Edition(
         "Publish a burst. Where do the tasks wait while Ada is busy?",
         "Publish a long task. When does its outline disappear from the queue?",
         "How fast can you publish short tasks before the queue starts to grow?",
+        "Kill Ada in the middle of a long task, and then start her again. What happens to that task?",
     ),
 )
 EVERYTHING = Edition(

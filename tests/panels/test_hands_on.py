@@ -263,12 +263,19 @@ def test_hundreds_of_tasks_and_many_workers_leave_nothing_but_their_totals(start
     assert len(own_threads()) <= 3 + len(EVERYTHING.names)
 
 
-def test_lesson_00_has_only_the_controls_that_it_has_introduced(start):
+def test_lesson_00_has_no_settings_but_its_worker_can_be_killed_and_started_again(start):
     panel = start(FIRST_STEPS)
     (row,) = json.loads(panel.toolbar.state)["rows"]
     assert {button["action"] for group in row for button in group["buttons"]} == {"publish", "add", "clear"}
-    assert [button[0] for button in panel.scene["faults"]["faults"]] == ["stop"]
     assert workers(panel)["Ada"]["setting"] == ""
+    assert panel.scene["faults"]["targets"] == [["Ada", "Ada", ["stop", "kill"]]]
+
+    click(panel, "publish", "long")
+    becomes(held, panel, {"Ada": [1]})
+    click(panel, "kill", "Ada")
+    becomes(ready, panel, [1])
+    click(panel, "add")
+    becomes(held, panel, {"Ada": [1]})
 
 
 @pytest.mark.parametrize(

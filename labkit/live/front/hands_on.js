@@ -5,9 +5,9 @@ import { claimKeys } from "./keys.js";
 const HEARTBEAT_INTERVAL = 15000;  // ms
 const STEPS = { ArrowDown: 1, ArrowUp: -1 };
 
-// Make the up and down arrows go around from the toolbar through the workers' buttons that match `selector`, since
+// Make the up and down arrows go around from the toolbar through the workers' Kill buttons, since
 // a task is over before Tab gets there. Slides leave these two keys to a control. Returns a function that undoes it.
-function linkToWorkers(toolbar, selector) {
+function linkToWorkers(toolbar) {
   let origin = toolbar.querySelector("button");
   const onKey = (event) => {
     const { key, target } = event;
@@ -15,7 +15,7 @@ function linkToWorkers(toolbar, selector) {
     const hasModifier = event.shiftKey || event.ctrlKey || event.altKey || event.metaKey;
     if (!(key in STEPS) || hasModifier || !panel?.contains(target)) return;
     if (toolbar.contains(target)) origin = target;
-    const stops = [origin, ...panel.querySelectorAll(selector)];
+    const stops = [origin, ...panel.querySelectorAll(".lk-kill")];
     let next;
     if (stops.includes(target)) {
       next = stops.at((stops.indexOf(target) + STEPS[key]) % stops.length);
@@ -38,7 +38,7 @@ function render({ model, el }) {
   const root = add(el, "div", { class: "lkh-toolbar" });
   const buttons = new Map();
   el.classList.add("lkh-host");
-  const { questions, shortcut } = JSON.parse(model.get("state"));
+  const { questions } = JSON.parse(model.get("state"));
   if (questions.length) {
     const box = add(el, "div", { class: "lkh-questions" });
     add(box, "b", {}, "Questions to try");
@@ -62,7 +62,7 @@ function render({ model, el }) {
     }
   }
 
-  add(root, "div", { class: "lkh-keys", id: hintId }, shortcut.hint);
+  add(root, "div", { class: "lkh-keys", id: hintId }, "Press ↓ to go to Kill");
 
   function show() {
     const { rows, on } = JSON.parse(model.get("state"));
@@ -79,7 +79,7 @@ function render({ model, el }) {
   model.on("change:state", show);
   show();
   const releaseKeys = claimKeys(root);
-  const unlink = linkToWorkers(root, `.lk-${shortcut.action}`);
+  const unlink = linkToWorkers(root);
   const heartbeat = setInterval(() => send("here"), HEARTBEAT_INTERVAL);
   const leave = () => send("gone");
   addEventListener("pagehide", leave);
