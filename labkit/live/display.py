@@ -25,10 +25,10 @@ from labkit.live.scenes.film import Film, SceneStore
 from labkit.live.scenes.histories import history
 from labkit.live.scenes.picture import Picture
 from labkit.live.scenes.scene import Scene
-from labkit.live.scenes.scene_text import still
 from labkit.live.state.run_state import RunState
 
 VIEW = "application/vnd.jupyter.widget-view+json"  # the MIME type of a widget
+UNFINISHED = "This animation was saved before it had finished. Run the cell again to see the result."
 
 Text = Callable[[], str]
 
@@ -125,9 +125,11 @@ class NotebookView(EmbeddedView):
         if self._place is None:
             from IPython.display import display
 
-            # With its first scene as text, for a notebook that is saved now and read without this kernel.
+            # Jupyter saves the note in place of the widget. A scene would be out of date by then, and updating this
+            # output would rebuild the widget.
             view = {"version_major": 2, "version_minor": 0, "model_id": self.widget.model_id}
-            shown = {VIEW: view, "text/html": still(scene), "text/plain": text()}
+            saved = f"{scene['title']}: {UNFINISHED}" if scene["title"] else UNFINISHED
+            shown = {VIEW: view, "text/html": f"<p>{html.escape(saved)}</p>", "text/plain": saved}
             if missing_widgets():
                 note = f"The replay will appear here when the run ends. {widget_advice('the live picture')}"
                 shown = {"text/html": f"<p><em>{html.escape(note)}</em></p>", "text/plain": note}

@@ -4,7 +4,7 @@ import nbclient
 import nbformat
 from nbconvert import HTMLExporter
 
-from labkit.live.display import VIEW
+from labkit.live.display import UNFINISHED, VIEW
 
 CELLS = [
     """
@@ -73,9 +73,9 @@ def test_an_exported_lesson_shows_the_last_pictures_and_no_widgets_or_bars(broke
         assert 'class="lk-film"' in shown["text/html"]
         assert f"All {done} tasks were done" in shown["text/plain"]
     (running,) = outputs[4]
-    assert VIEW in running and 'class="lk-still"' in running["text/html"], (
-        "still a widget, with text beside it"
-    )
+    assert VIEW in running
+    for kind in ("text/html", "text/plain"):
+        assert UNFINISHED in running[kind] and "ready" not in running[kind], "no counts that are out of date"
 
     page = exported(notebook)
     for left in ("VBox(", "HBox(", "Output()", "LiveView(", "it/s]", "<progress"):
