@@ -30,7 +30,7 @@ def test_a_kill_is_the_labs_doing_and_the_cleanup_is_not_part_of_the_run(lab, tm
         run = lab.finish()
     assert actions(run) == [(Action.KILL, "Ben")]
     assert departures(run) == [("Ben", Action.KILL, 2)]
-    assert run.explain().startswith("The lab killed Ben") and "tasks 1 and 2 to Ada" in run.explain()
+    assert run.explain().startswith("Ben was killed") and "tasks 1 and 2 to Ada" in run.explain()
     assert Run.load(run.save(tmp_path / "run.jsonl")).explain() == run.explain()
 
 

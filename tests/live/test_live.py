@@ -237,7 +237,7 @@ def test_a_kill_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
     killed = [frame for frame in frames if "killed" in statuses(frame)]
     assert killed
     assert not any("crashed" in statuses(frame) for frame in frames)
-    assert "killed worker-1." in killed[-1]["say"] and "scaler" not in killed[-1]["say"]
+    assert " worker-1 was killed." in killed[-1]["say"] and "scaler" not in killed[-1]["say"]
     assert any("again" in look for frame in killed for look in looks(frame).values())
 
 
@@ -254,7 +254,7 @@ def test_tasks_lost_with_a_worker_end_up_in_the_lost_bin(lab):
     lost = [label for label, look in looks(last).items() if look == "lost"]
     assert lost == [task.rpartition("-")[2] for task in run.ledger.lost()]
     assert len(lost) == 6
-    assert last["caption"].startswith("After the lab killed worker-1, ")
+    assert last["caption"].startswith("After worker-1 was killed, ")
 
 
 def test_a_paused_worker_and_its_progress_stand_still(lab):

@@ -84,7 +84,7 @@ def test_a_crash_loses_a_programs_tasks_with_auto_ack_and_returns_them_without(
     assert bins(view.scene) == lost
     assert view.scene["queues"][0]["unacked"] == 0
     assert labels(view.scene["queues"][0]["tokens"]) == queued
-    assert view.scene["caption"] == f"After the lab killed Ada, 1 of 3 tasks was {ending}."
+    assert view.scene["caption"] == f"After Ada was killed, 1 of 3 tasks was {ending}."
 
 
 def test_a_programs_output_is_shown_live_but_never_saved_or_exported(lab, tmp_path):
@@ -174,7 +174,7 @@ def test_a_restart_empties_or_keeps_each_queue(lab):
         ]
         assert (
             scene["caption"]
-            == "After the lab restarted RabbitMQ, 3 of 5 tasks were lost and 2 were still queued."
+            == "After RabbitMQ was restarted, 3 of 5 tasks were lost and 2 were still queued."
         )
 
 

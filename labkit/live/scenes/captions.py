@@ -13,7 +13,7 @@ from labkit.live.state.task_locations import TaskLocations
 from labkit.results.explanation.ending import REJECTED_WORDS, RETRYING_WORDS, Place, repeat_words
 from labkit.results.explanation.intervention_text import Disturbance, Mishap, lab_did
 from labkit.results.explanation.tally import REJECTED, RETRYING
-from labkit.results.phrases import capitalized
+from labkit.results.explanation.wording import sentence_case
 
 # The words for each place of a tally
 PLACES = {
@@ -63,10 +63,10 @@ def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) 
 
 def _trouble(state: RunState, workers: Sequence[WorkerRow]) -> Iterator[str]:
     if state.broker_down:
-        yield "The lab is restarting RabbitMQ." if "" in state.causes else "RabbitMQ is down."
+        yield "RabbitMQ is restarting." if "" in state.causes else "RabbitMQ is down."
     causes = {name: cause for name, cause in state.causes.items() if name and not state.was_removed(name)}
     if causes:
-        yield f"{capitalized(lab_did(causes.values()))}."
+        yield f"{sentence_case(lab_did(causes.values()))}."
     by_status: dict[str, list[str]] = {}
     for worker in workers:
         if worker["name"] not in causes:

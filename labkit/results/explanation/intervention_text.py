@@ -1,4 +1,4 @@
-"""Say what the lab did to a run and who crashed, in the words that captions, explanations and charts share."""
+"""Say what was done to a run and who crashed, in the words that captions, explanations and charts share."""
 
 from __future__ import annotations
 
@@ -23,9 +23,7 @@ class _Words(NamedTuple):
 
 
 _WORDS = {
-    Action.KILL: _Words("killed", "kills", "{who}"),
     Action.PLANNED_CRASH: _Words("crashed", "crashes", "{who}"),
-    Action.STOP: _Words("stopped", "stops", "{who}"),
     Action.RESTART: _Words("restarted", "restarts", "{who}"),
     Action.CUT: _Words("cut", "cuts", "{connection}"),
     Action.DISCONNECT: _Words("closed", "closes", "{connection}"),
@@ -35,10 +33,15 @@ _WORDS = {
     Action.DELAY: _Words("added", "adds", "latency to {connection}"),
     Action.LIMIT: _Words("throttled", "throttles", "{connection}"),
     Action.CLOSE_CHANNEL: _Words("made", "makes", "RabbitMQ close a channel on {connection}"),
-    Action.RESTART_BROKER: _Words("restarted", "restarts", "RabbitMQ"),
-    Action.KILL_BROKER: _Words("killed", "kills", "RabbitMQ"),
     Action.KILL_NODE: _Words("killed", "kills", "a RabbitMQ node"),
     Action.END_LOOP: _Words("ended", "ends", "a redelivery loop"),
+}
+# A person can do these with a button, and the record doesn't say who did, so their clauses are in the passive.
+_PARTICIPLES = {
+    Action.KILL: "killed",
+    Action.STOP: "stopped",
+    Action.RESTART_BROKER: "restarted",
+    Action.KILL_BROKER: "killed",
 }
 # What to call a worker that vanished after one of these actions, instead of "crashed"
 EXIT_WORDS = {Action.KILL: "killed", Action.STOP: "stopped"}
@@ -55,9 +58,9 @@ class Mishap(Enum):
     CONNECTION_CLOSED = "RabbitMQ closed {connection}"
     CHANNEL_CLOSED = "RabbitMQ closed a channel on {connection}"
     CONSUMER_CANCELED = "RabbitMQ canceled a consumer on {connection}"
-    FROZEN = "the lab froze {who}"
-    SLOWED = "the lab slowed {who} down"
-    SPED_UP = "the lab sped {who} up"
+    FROZEN = "{who} {was} frozen"
+    SLOWED = "{who} {was} slowed down"
+    SPED_UP = "{who} {was} sped up"
 
 
 class Moment(Enum):
@@ -112,13 +115,13 @@ class Disturbance(Finding):
         return self.what in (Action.STOP, Mishap.LEFT)
 
     def brief(self) -> str:
-        """Return only what happened and how often: "the lab killed Ben". A closed connection keeps its reason."""
+        """Return only what happened and how often: "Ben was killed". A closed connection keeps its reason."""
         if self.what is Mishap.CONNECTION_CLOSED and self.reason:
             return f"{self._clause()} ({self.reason}){self._how_often()}"
         return self._clause() + self._how_often()
 
     def text(self) -> str:
-        """Return what happened, with its reason or its moment: "the lab killed Ben during his third task"."""
+        """Return what happened, with its reason or its moment: "Ben was killed during his third task"."""
         clause = self._clause()
         if self.reason:
             clause += f" ({self.reason})"
@@ -138,8 +141,12 @@ class Disturbance(Finding):
     def _clause(self) -> str:
         who = names(self.clients)
         connection = _connection(self.clients)
+        was = "were" if len(self.clients) > 1 else "was"
         if isinstance(self.what, Mishap):
-            return self.what.value.format(who=who, connection=connection)
+            return self.what.value.format(who=who, connection=connection, was=was)
+        if self.what in _PARTICIPLES:
+            clause = _passive(self.what, self.clients, was)
+            return f"the lab dropped an ack and then {clause}" if self.dropped_ack else clause
         words = _WORDS[self.what]
         subject = _THE_LAB
         if self.dropped_ack:
@@ -179,12 +186,12 @@ def joined(clauses: Sequence[str]) -> str:
     *earlier, last = clauses
     if not earlier:
         return last
-    # Without the comma, "killed Ada and Ben crashed" would be hard to read.
+    # Without the comma, "restarted Ada and Ben crashed" would be hard to read.
     return ", ".join([*earlier, f"and {last}"])
 
 
 def lab_did(interventions: Iterable[Intervention]) -> str:
-    """Return a clause such as "the lab killed Ada and Ben", or "" if there are no interventions."""
+    """Return a clause such as "Ada and Ben were killed", or "" if there are no interventions."""
     clients: dict[tuple[Action, bool], dict[str, None]] = {}
     for intervention in interventions:
         clients.setdefault((intervention.action, intervention.dropped_ack), {})[intervention.client] = None
@@ -196,17 +203,28 @@ def lab_did(interventions: Iterable[Intervention]) -> str:
 
 
 def lab_does(intervention: Intervention) -> str:
-    """Return a clause in the present tense, such as "the lab kills Ben"."""
-    words = _WORDS[intervention.action]
+    """Return a clause in the present tense, such as "Ben is killed"."""
     clients = [intervention.client]
+    if intervention.action in _PARTICIPLES:
+        clause = _passive(intervention.action, clients, "is")
+        return f"the lab drops an ack and then {clause}" if intervention.dropped_ack else clause
+    words = _WORDS[intervention.action]
     deed = f"{words.present} {words.target.format(who=names(clients), connection=_connection(clients))}"
     return f"the lab drops an ack and {deed}" if intervention.dropped_ack else f"the lab {deed}"
 
 
 def by_the_lab(intervention: Intervention) -> str:
-    """Return a label for the end of a connection, such as "killed by the lab"."""
+    """Return a label for the end of a connection, such as "killed" or "disconnected by the lab"."""
+    if intervention.action in _PARTICIPLES:
+        return _PARTICIPLES[intervention.action]
     words = _WORDS[intervention.action]
     return f"{words.past} by the lab" if words.target == "{who}" else "disconnected by the lab"
+
+
+def _passive(action: Action, clients: Sequence[str], auxiliary: str) -> str:
+    hits_broker = action in (Action.RESTART_BROKER, Action.KILL_BROKER)
+    subject = "RabbitMQ" if hits_broker else names(clients)
+    return f"{subject} {auxiliary} {_PARTICIPLES[action]}"
 
 
 def _connection(clients: Sequence[str]) -> str:

@@ -363,14 +363,14 @@ KILL = Disturbance(Action.KILL, ["Ben"], moment=Moment.DURING_TASK, progress=3)
         ),
         (
             Account(ALL_DONE, [KILL], {"Ada": 3}, redelivered=Tasks(2, ("1", "3")), maybe_twice=1),
-            "After the lab killed Ben, all 3 tasks were done in 2.0 s; tasks 1 and 3 were redelivered,"
+            "After Ben was killed, all 3 tasks were done in 2.0 s; tasks 1 and 3 were redelivered,"
             " and 1 may have been handled twice",
         ),
         (
             Account(ALL_DONE, [Disturbance(Action.RESTART_BROKER, count=2, is_late=True)]),
-            "All 3 tasks were done in 2.0 s; afterward, the lab restarted RabbitMQ twice",
+            "All 3 tasks were done in 2.0 s; afterward, RabbitMQ was restarted twice",
         ),
-        (KILL, "the lab killed Ben during his third task"),
+        (KILL, "Ben was killed during his third task"),
         (Disturbance(Action.RESTART, ["Ada"], has_antecedent=True), "the lab restarted her"),
         (
             Disturbance(Action.CUT, ["Ada"], dropped_ack=True),
@@ -396,9 +396,7 @@ def test_joined_clauses_name_the_lab_once_and_stop_after_four():
 @pytest.mark.parametrize(
     ("action", "past", "present"),
     [
-        (Action.KILL, "killed Ben", "kills Ben"),
         (Action.PLANNED_CRASH, "crashed Ben", "crashes Ben"),
-        (Action.STOP, "stopped Ben", "stops Ben"),
         (Action.RESTART, "restarted Ben", "restarts Ben"),
         (Action.CUT, "cut @", "cuts @"),
         (Action.DISCONNECT, "closed @", "closes @"),
@@ -408,8 +406,6 @@ def test_joined_clauses_name_the_lab_once_and_stop_after_four():
         (Action.DELAY, "added latency to @", "adds latency to @"),
         (Action.LIMIT, "throttled @", "throttles @"),
         (Action.CLOSE_CHANNEL, "made RabbitMQ close a channel on @", "makes RabbitMQ close a channel on @"),
-        (Action.RESTART_BROKER, "restarted RabbitMQ", "restarts RabbitMQ"),
-        (Action.KILL_BROKER, "killed RabbitMQ", "kills RabbitMQ"),
         (Action.KILL_NODE, "killed a RabbitMQ node", "kills a RabbitMQ node"),
         (Action.END_LOOP, "ended a redelivery loop", "ends a redelivery loop"),
     ],
@@ -418,6 +414,20 @@ def test_wording_of_each_action(action, past, present):
     deed = Intervention(0, action, "Ben")
     expected = [f"the lab {words}".replace("@", "Ben's connection") for words in (past, present)]
     assert [lab_did([deed]), lab_does(deed)] == expected
+
+
+@pytest.mark.parametrize(
+    ("action", "clause"),
+    [
+        (Action.KILL, "Ben {} killed"),
+        (Action.STOP, "Ben {} stopped"),
+        (Action.RESTART_BROKER, "RabbitMQ {} restarted"),
+        (Action.KILL_BROKER, "RabbitMQ {} killed"),
+    ],
+)
+def test_what_a_learner_can_do_with_a_button_is_not_attributed_to_the_lab(action, clause):
+    deed = Intervention(0, action, "Ben")
+    assert [lab_did([deed]), lab_does(deed)] == [clause.format("was"), clause.format("is")]
 
 
 def test_a_kill_follows_the_disconnect_that_the_tap_recorded_a_moment_later():

@@ -301,9 +301,9 @@ def test_only_the_first_worker_that_stayed_and_never_got_its_task_has_missed_a_c
         (Mishap.CONNECTION_CLOSED, "RabbitMQ closed Ben's connection"),
         (Mishap.CHANNEL_CLOSED, "RabbitMQ closed a channel on Ben's connection"),
         (Mishap.CONSUMER_CANCELED, "RabbitMQ canceled a consumer on Ben's connection"),
-        (Mishap.FROZEN, "the lab froze Ben"),
-        (Mishap.SLOWED, "the lab slowed Ben down"),
-        (Mishap.SPED_UP, "the lab sped Ben up"),
+        (Mishap.FROZEN, "Ben was frozen"),
+        (Mishap.SLOWED, "Ben was slowed down"),
+        (Mishap.SPED_UP, "Ben was sped up"),
     ],
 )
 def test_the_words_for_each_mishap(what, text):
@@ -365,11 +365,11 @@ def test_a_pronoun_never_stands_for_several_workers():
 
 
 def test_a_single_clause_needs_no_conjunction():
-    assert joined(["the lab killed Ada"]) == "the lab killed Ada"
+    assert joined([Disturbance(Action.KILL, BOTH).text()]) == "Ada and Ben were killed"
 
 
 @pytest.mark.parametrize(
-    ("action", "label"), [(Action.KILL, "killed by the lab"), (Action.SILENCE, "disconnected by the lab")]
+    ("action", "label"), [(Action.KILL, "killed"), (Action.SILENCE, "disconnected by the lab")]
 )
 def test_a_label_names_the_action_only_if_it_hit_the_worker_itself(action, label):
     assert by_the_lab(Intervention(0, action, "Ada")) == label

@@ -104,8 +104,13 @@ def left(truth, how, who, moment):
         assert (when == "during") == (worker.current is not None)
 
 
-@claim(f"(?:the lab )?(killed|stopped|cut) (?:the connections of )?WHO(?:'s connection)?{MOMENT}")
-def lab_action(truth, how, who, moment):
+@claim(f"(?:the lab )?cut (?:the connections of )?WHO(?:'s connection)?{MOMENT}")
+def cut(truth, who, moment):
+    left(truth, "cut", who, moment)
+
+
+@claim(f"WHO (?:was|were) (killed|stopped){MOMENT}")
+def killed_or_stopped(truth, who, how, moment):
     left(truth, how, who, moment)
 
 
@@ -115,7 +120,7 @@ def crash(truth, who, verb, moment):
     left(truth, "crashed", who, moment)
 
 
-@claim("(?:the lab )?restarted RabbitMQ( after the last task)?")
+@claim("RabbitMQ was restarted( after the last task)?")
 def restart(truth, is_late):
     assert truth.restarts
     times = [action.time for action in truth.actions if action.what.value == "restart broker"]
