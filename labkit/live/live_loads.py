@@ -194,6 +194,7 @@ def _lane(row: Row, origin: float, automatic: Mapping[str, float]) -> Frame:
         "zero": "" if row.name in automatic else zero,
         "gaps": [[moment(start), moment(end)] for start, end in row.gaps],
         "brief": [[moment(start), moment(end)] for start, end in row.brief],
+        "absences": [[moment(start), moment(end)] for curve in row.held for start, end in curve.absences],
         "automatic": automatic.get(row.name),
         "gone": None if gone_at is None else moment(gone_at),
         "current": certain[-1].value if certain and certain[-1].end >= row.total.times[-1] else None,

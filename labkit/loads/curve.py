@@ -123,7 +123,7 @@ class Curve:
         is_gone = self.gone_at is not None and time > self.gone_at
         if self.values[index] is not None or time < self.begins_at or is_gone:
             return False
-        return not any(start <= time < end for start, end in self.absences)
+        return not any(start <= time <= end for start, end in self.absences)
 
 
 def summed(curves: Sequence[Curve]) -> Curve:

@@ -177,7 +177,7 @@ class LoadSeries:
             gone_at = self.times[first_without]
             real_peak = real_peak._replace(at_least=max(real_peak.at_least, requeued))
         begins_at = self._begins_at(loads)
-        absences: list[Period] = []
+        absences = self._between_connections(shown)
         if self._presence is not None:
             absences = without(0.0, math.inf, self._presence.get(name, ()))
             for start, end in absences:
@@ -243,6 +243,13 @@ class LoadSeries:
                 break
             gone_at = self.times[max(index - 1, 0)]
         return gone_at
+
+    def _between_connections(self, loads: Sequence[Load | None]) -> list[Period]:
+        """Return when the API reported no channel for a worker that had one before, and has one again later."""
+        # Earlier releases kept a worker stale after it had reconnected, so their runs have no such periods.
+        connected = [index for index, load in enumerate(loads) if load and not load.stale]
+        earlier = zip(periods(self.times), loads[: max(connected, default=0)], strict=False)
+        return merged(period for period, load in earlier if load and not _is_connected(load))
 
     def _brief_periods(self, found: Sequence[Reading | None], values: Sequence[int | None]) -> list[Period]:
         """Return when the worker's load reads zero, although messages came and went between the API's reports."""

@@ -161,16 +161,30 @@ def test_a_browser_tells_loads_zero_missing_data_and_absence_apart_in_a_heat_map
 
     lightest, _, darkest = map(ImageColor.getrgb, level_shades(level_limits(3)))
     assert rows.count() == workers
-    assert (colors(2), colors(4), colors(10)) == ({lightest}, {darkest}, {(255, 255, 255)})
+    assert (colors(2), colors(4)) == ({lightest}, {darkest})
+    assert {(0, 0, 0), (255, 255, 255)} <= colors(10)
     # The browser dithers a mixed color.
     assert all(230 < min(color) <= max(color) < 240 for color in colors(6))
     assert min(colors(8))[0] < 220 and max(colors(8)) == (255, 255, 255)
-    assert page.locator(".heat .trouble:visible").count() == 1
+    assert page.locator(".heat .lk-load-absences div").count() == 1
     assert page.locator(".lk-load-scale span").all_inner_texts() == ["500", "0"]
     assert page.locator(".lk-loads").bounding_box()["height"] < 600
     boxes = [name.bounding_box() for name in page.locator(".heat:not(.unlabeled) .lk-load-name").all()]
     assert len(boxes) >= 16
     assert all(upper["y"] + upper["height"] <= lower["y"] for upper, lower in itertools.pairwise(boxes))
+
+
+@pytest.mark.parametrize(("afterward", "absent_seconds"), [(GONE, 8), (1, 5)])
+def test_a_browser_marks_and_explains_the_time_in_which_a_worker_was_away(page, afterward, absent_seconds):
+    chart = LiveLoads(window=10)
+    chart.update(sampled(Ada=[1] * 4 + [GONE] * 5 + [afterward] * 3).loads, final=True)
+    chart.close()
+    show(page, chart.frame)
+    lane = page.locator(".lk-load-lane").last
+    mark, plot = (lane.locator(part).bounding_box() for part in (".lk-load-absences div", ".lk-load-plot"))
+    assert 10 * mark["width"] / plot["width"] == pytest.approx(absent_seconds, abs=0.1)
+    assert lane.locator(".lk-load-gaps div").count() == 0 and "✕" not in lane.inner_text()
+    assert page.locator(".lk-load-legend .absent").is_visible()
 
 
 def test_a_browser_changes_the_form_and_back(page):

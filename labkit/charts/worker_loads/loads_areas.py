@@ -23,7 +23,7 @@ from labkit.charts.worker_loads.loads_marks import (
 )
 from labkit.charts.worker_loads.loads_panel import INTERRUPTED, OWN, TEXT_GAP, UNACKED, LoadPanel
 from labkit.charts.worker_loads.loads_scale import MIN_ROW, RowNeed, common_scale, readable_height
-from labkit.charts.worker_loads.loads_text import telling_totals
+from labkit.charts.worker_loads.loads_text import row_totals
 from labkit.loads.rows import Row
 
 MAX_RUNS = 4
@@ -79,7 +79,7 @@ class Areas:
         # The text beside a compact chart states the result, and a scaler's workers run for different lengths of time.
         self._totals: dict[str, list[str]] = {}
         if len(content.runs) == 1 and not compact and not content.teams:
-            self._totals = telling_totals(content.runs[0].run, content.runs[0].series)
+            self._totals = row_totals(content.runs[0].run, content.runs[0].series)
         self.totals_width = 0.0
 
     def lay_out(self, height: float, width: float) -> None:

@@ -97,7 +97,8 @@ class Content:
         if not row.held and not row.ready:
             was_there = row.name in run.facts.workers if row.kind == "worker" else not run.series.times
             return [(0.0, stop)] if was_there and run.facts.scaling is None else []
-        is_gone = any(curve.gone_at is not None or curve.absences for curve in row.held)
+        is_scaled = run.facts.scaling is not None
+        is_gone = any(curve.gone_at is not None or (is_scaled and curve.absences) for curve in row.held)
         afterward = [] if is_gone else [(run.series.duration, stop)]
         return until(merged([*row.gaps, *afterward]), stop)
 

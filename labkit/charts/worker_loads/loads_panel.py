@@ -261,20 +261,27 @@ class LoadPanel:
     def _label_absence(self, row: Row, band: Band) -> None:
         series = self._run.series
         (curve,) = row.held
-        self._remark(band, (0, curve.begins_at), ["not connected", "absent"], style="italic")
+        # A scaler's workers have marks of their own.
+        absences = until(curve.absences, self._stop) if self._team is None else []
+        for period in [(0.0, curve.begins_at), *absences]:
+            self._remark(band, period, ["not connected", "absent"], style="italic")
         if curve.gone_at is None:
             return
-        options = ["✕ disconnected", "✕ gone", "✕"]
+        has_stopped = row.name in self._run.stopped
+        words = ["stopped"] if has_stopped else ["✕ disconnected", "✕ gone"]
+        options = [*words] if has_stopped else [*words, "✕"]
         held = self._run.really_held.get(row.name)
         gone_at = max(curve.gone_at, held[-1].end) if held else curve.gone_at
         if series.handover and (requeued := series.handover.requeued.get(row.name)):
-            options[:0] = [f"✕ disconnected, {requeued:,} requeued", f"✕ gone, {requeued:,} requeued"]
+            options[:0] = [f"{word}, {requeued:,} requeued" for word in words]
         start = min(gone_at, self._seconds - 1.01 * self._length("✕", bold=True))
         stranded = band.unit * max((step.value for step in row.total.steps if step.end > start), default=0)
         # The words go on top of whatever is stranded in its queue, or inside it.
         is_inside = stranded >= 0.75 * self._look.line
         lift = -0.15 * self._look.line if is_inside else min(stranded, band.height - self._look.line)
-        color = COAL if is_inside else ALARM
+        color = GREY if has_stopped else ALARM
+        if is_inside:
+            color = COAL
         self._remark(band, (start, self._seconds), options, at=start, lift=lift, color=color, weight="bold")
 
     def _backdrop(self) -> dict[str, Any]:

@@ -93,12 +93,18 @@ class RunLoads:
         return self.run.history.scaler_kills
 
     @cached_property
+    def stopped(self) -> set[str]:
+        """The workers that closed their connections themselves, and therefore don't get the mark of a crash."""
+        history = self.run.history
+        return {worker for worker, _ in history.left_before(history.end)} - dict(self.crashes).keys()
+
+    @cached_property
     def disconnects(self) -> list[tuple[str, float]]:
-        """When the API last had each worker that disconnected for good, unless it is among the ``crashes``."""
-        crashed = {worker for worker, _ in self.crashes}
+        """When the API last had each worker that disconnected for good, unless the record says how it left."""
+        explained = {worker for worker, _ in self.crashes} | self.stopped
         curves = self.series.workers.items()
         gone = [(name, curve.gone_at) for name, curve in curves if curve.gone_at is not None]
-        return [(name, time) for name, time in gone if name not in crashed]
+        return [(name, time) for name, time in gone if name not in explained]
 
     @property
     def worker_seconds(self) -> float:

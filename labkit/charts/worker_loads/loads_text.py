@@ -8,7 +8,6 @@ from labkit.loads import Load, Reconciliation, total
 from labkit.loads.series import LoadSeries
 
 MAX_IN_TITLE = 3  # workers that a title names one by one
-UNEQUAL_LOADS = 1.5  # the ratio between two workers' mean loads from which equal totals are misleading
 DISCONNECT = "a disconnect"
 
 
@@ -199,20 +198,10 @@ def counted_by(run: ChartInput) -> str:
     return f"Broker counts {'match' if found.agrees else 'differ from'} the lab's record"
 
 
-def telling_totals(run: ChartInput, series: LoadSeries) -> dict[str, list[str]]:
-    """Return each worker's totals as lines of text, but only if they tell something that the curves don't.
-
-    They do if tasks moved after a disconnect, if equal totals hide unequal loads, or if there are no curves.
-    """
+def row_totals(run: ChartInput, series: LoadSeries) -> dict[str, list[str]]:
+    """Return each worker's totals as lines of text. If tasks moved after a disconnect, the lines add up."""
     known = [load for load in loads_of(run) if not is_unknown(run, load)]
-    areas = [series.load_of(name).area for name in series.workers]
-    has_curves = any(curve.steps for curve in series.workers.values())
-    is_even = len(known) == len(areas) and len({load.delivered for load in known}) == 1
-    is_deceptive = is_even and max(areas) > UNEQUAL_LOADS * min(areas)
     handover = None if interruption(run) else series.handover
-    has_moved = series.handover is not None and interruption(run) in ("", DISCONNECT)
-    if has_curves and (len(known) > MAX_NAMED or not (has_moved or is_deceptive)):
-        return {}
     totals = {}
     for load in known:
         lines = [f"{count_prefix(run, load)}{load.delivered:,} delivered"]

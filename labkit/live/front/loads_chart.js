@@ -74,7 +74,7 @@ class LoadLane {
     this.gaps = add(this.plot, "div", { class: "lk-load-gaps" });
     this.brief = add(this.plot, "div", { class: "lk-load-brief" });
     this.automatic = add(this.plot, "div", { class: "lk-load-remark" });
-    this.gone = add(this.plot, "div", { class: "lk-load-remark trouble" });
+    this.absences = add(this.plot, "div", { class: "lk-load-absences" });
     this.current = add(this.element, "div", { class: "lk-load-current", role: "cell" });
   }
 
@@ -85,18 +85,17 @@ class LoadLane {
     setAttribute(this.element, "data-kind", lane.kind);
     setAttribute(this.name, "title", lane.name);
     const isUnknown = lane.current === null || view.overdue;
-    setText(this.current, isGone ? "✕" : isUnknown ? "?" : lane.current.toLocaleString("en-US"));
+    setText(this.current, isGone ? "–" : isUnknown ? "?" : lane.current.toLocaleString("en-US"));
     this.element.classList.toggle("gone", isGone);
     drawPeriods(this.gaps, view.overdue && !isGone ? [...lane.gaps, view.overdue] : lane.gaps, view);
     drawPeriods(this.brief, lane.brief, view);
-    this.#drawRemarks(lane, view);
+    // The API doesn't say whether a worker stopped or crashed, so both get the same neutral mark.
+    drawPeriods(this.absences, isGone ? [...lane.absences, [lane.gone, Infinity]] : lane.absences, view);
+    this.#drawAutomaticRemark(lane, view);
   }
 
-  #drawRemarks(lane, view) {
+  #drawAutomaticRemark(lane, view) {
     const end = lane.gone === null ? view.width : view.x(lane.gone);
-    const room = (view.width - end) / view.em;
-    setText(this.gone, room > 8 && !view.isThin ? "✕ disconnected" : room > 1.2 ? "✕" : "");
-    setStyle(this.gone, `left:${end}px`);
     // The remark goes where the worker last received such a message, and never on top of a load.
     const at = lane.automatic === null ? 0 : view.x(lane.automatic);
     const loaded = at ? placed(lane.steps, view).filter((step) => step.value) : [];
@@ -138,7 +137,7 @@ class AreaLane extends LoadLane {
     this.ready = addShape(svg, "path", {});
     this.unacked = addShape(svg, "path", { class: "unacked" });
     this.labels = add(this.plot, "div", { class: "lk-load-labels" });
-    this.plot.append(this.automatic, this.gone);
+    this.plot.append(this.automatic);
   }
 
   draw(lane, view) {
@@ -198,7 +197,7 @@ export class LoadsChart {
     add(legend, "span", { class: "ready" }, "ready");
     this.briefKey = add(legend, "span", { class: "brief", title: "Tasks came and went between two reports" }, "brief tasks");
     add(legend, "span", { class: "no-data" }, "no data");
-    this.goneKey = add(legend, "div", { class: "lk-load-gone" }, "✕ disconnected");
+    this.absentKey = add(legend, "span", { class: "absent" }, "disconnected");
     this.automaticKey = add(legend, "div");
     this.note = add(legend, "div", { class: "lk-load-note" });
     this.resizes = new ResizeObserver(() => this.draw());
@@ -243,7 +242,7 @@ export class LoadsChart {
     this.unackedKey.hidden = isHeatMap;
     this.ownKey.hidden = isHeatMap || !workers.some((lane) => lane.has_ready);
     this.briefKey.hidden = ![...queues, ...workers].some((lane) => lane.brief.length);
-    this.goneKey.hidden = !isHeatMap || workers.every((lane) => lane.gone === null);
+    this.absentKey.hidden = workers.every((lane) => lane.gone === null && !lane.absences.length);
     // Thin rows have no room for this remark, and would look idle without it.
     const automatic = isHeatMap ? workers.filter((lane) => lane.automatic !== null).length : 0;
     setText(this.automaticKey, `auto-ack hides the load of ${automatic} ${automatic === 1 ? "worker" : "workers"}`);

@@ -17,8 +17,10 @@ from support.loads.sampled_runs import (
     sampled,
     swamped,
 )
+from support.results.stories import story
 
 from labkit import charts
+from labkit.charts.timelines.timeline_styles import CROSS
 from labkit.charts.worker_loads.loads_marks import BRIEF, NO_DATA
 from labkit.ledger.notices import NoticeKind
 from labkit.loads import Load, Loads, Sample
@@ -45,12 +47,12 @@ def test_the_totals_of_a_crash_add_up_beside_the_rows():
     assert re.findall(r"\d+", labels(panel, "Ben")[-1]) == ["6", "2", "4"]
 
 
-@pytest.mark.parametrize(
-    ("run", "totals"),
-    [(no_limit, ["8", "8"]), (automatic, ["10"]), (prefetch_one, []), (lambda: [no_limit(), no_limit()], [])],
-)
-def test_totals_appear_only_where_the_curves_do_not_tell_the_story(run, totals):
-    assert re.findall(r"(\d+) delivered", " ".join(words(charts.loads(run())))) == totals
+@pytest.mark.parametrize("delivered", [[8, 8], [3, 3, 2], [4, 2, 3, 1, 2, 1]])
+def test_every_worker_of_a_single_run_has_its_total(delivered):
+    run = sampled(**{f"w{number}": [0, count, count, 1, 0] for number, count in enumerate(delivered)})
+    totals = re.findall(r"(\d+) delivered", " ".join(words(charts.loads(run))))
+    assert list(map(int, totals)) == delivered
+    assert "delivered" not in " ".join(words(charts.loads([run, run])))
 
 
 @pytest.mark.parametrize(
@@ -104,7 +106,7 @@ def test_a_worker_whose_tasks_the_api_missed_is_not_shown_as_idle():
     run = with_brief_tasks(sampled(Ada=[7] * 8, Ben=[0] * 8, ready=[3] * 8), "Ben", 7)
     chart = charts.loads(run)
     assert LoadSeries(run.loads, 0).workers["Ben"].real_peak == (1, 7)
-    assert labels(chart.axes[0], "Ben") == []
+    assert labels(chart.axes[0], "Ben") == ["56 delivered"]
     assert list(heights(chart.axes[0], BRIEF, 4.5)) == ["Ben"]
     assert "Ben" not in chart.title
 
@@ -125,6 +127,23 @@ def test_redeliveries_to_a_worker_that_rejects_tasks_are_not_blamed_on_a_disconn
     run = crash()
     run.loads.final["Ada"] = Load("Ada", delivered=110, acknowledged=10, redelivered=104)
     assert "redelivered" not in charts.loads(run).title
+
+
+def test_the_time_between_two_connections_is_not_hatched_but_missing_statistics_are():
+    run = sampled(Ada=[2] * 12, Ben=[1, 1, 1, *[GONE] * 5, SILENT, 1, 1, 1])
+    ben = LoadSeries(run.loads, 0).workers["Ben"]
+    assert (ben.absences, ben.gaps) == ([(3, 8)], [(8, 9)])
+    assert "not connected" in labels(charts.loads(run).axes[0], "Ben")
+
+
+@pytest.mark.parametrize("style", ["areas", "heatmap"])
+@pytest.mark.parametrize(("ending", "has_cross"), [("stopped", False), ("crashed", True)])
+def test_a_worker_that_stopped_does_not_get_the_mark_of_a_crash(style, ending, has_cross):
+    ledger = story(f"""Ada connected: manual; +0 Ben connected: manual; +0 published 1 2; +0.1 Ada delivered 1
+        +0 Ben delivered 2; +2 Ben completes 2; +0.5 Ben {ending}; +5 Ada completes 1""").ledger
+    chart = charts.loads(Run("", ledger, sampled(Ada=[1] * 8, Ben=[1, 1, 0, *[GONE] * 5]).loads), style=style)
+    marks = [line for line in chart.axes[0].lines if line.get_marker() == CROSS["marker"]]
+    assert (bool(marks) or "✕" in " ".join(words(chart))) == has_cross
 
 
 def test_the_time_before_a_worker_connected_is_not_hatched():
