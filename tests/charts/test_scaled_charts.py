@@ -121,13 +121,13 @@ def test_a_timeline_shows_a_worker_as_idle_only_while_it_runs():
 def test_a_timeline_tells_a_scale_down_from_a_crash(how, marks):
     for chart in timelines(graceful(how)):
         assert len(crosses(chart.axes[0])) == marks
-        assert ("the lab" in chart.sentence.lower()) == bool(marks)
+        assert ("worker-2 was killed" in chart.sentence) == bool(marks)
 
 
 def test_the_histories_below_a_timeline_name_the_scaler():
     histories = charts.timeline(returning()).below
     assert "scaler" in histories
-    assert "the lab" not in histories
+    assert "the lab" not in histories and "is killed" not in histories
 
 
 def test_the_verdict_shows_the_cost_if_the_teams_differ():

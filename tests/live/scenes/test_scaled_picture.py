@@ -43,7 +43,7 @@ def test_a_scale_down_does_not_look_like_a_fault(how, status):
     for second in (8, 99):
         scene = scene_at(graceful(how), second)
         assert statuses(scene)[1] == status
-        assert ("the lab" in scene["caption"].lower()) == (how == CRASHED)
+        assert ("worker-2 was killed" in scene["caption"]) == (how == CRASHED)
 
 
 def test_the_clock_keeps_the_time_of_a_run_in_which_nothing_finished():

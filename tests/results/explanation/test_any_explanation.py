@@ -55,9 +55,9 @@ def test_every_clause_is_true_and_every_kind_of_clause_occurs():
 def test_two_to_four_sentences_account_for_all_tasks_and_name_what_the_lab_did():
     for truth, text, used in map(explained, SEEDS):
         assert 2 <= len(without_surprises(text)) <= 4 and "ending" in used, text
-        named = re.findall(" (?:killed|stopped|cut|restarted) ", text)
+        named = re.findall(r"\b(?:(?:was|were) (?:killed|stopped|restarted)|cut)\b", text)
         assert len(named) == len({action.what for action in truth.actions}), text
-        assert not named or f"he lab{named[0]}" in text, text
+        assert ("he lab cut" in text) == ("cut" in named), text
 
 
 @pytest.mark.slow

@@ -8,9 +8,9 @@ from labkit.results.one_run.task_history import task_history
 
 
 @pytest.mark.parametrize("how", ["stopped", SIGTERM, CRASHED])
-def test_only_a_fault_is_the_labs_doing(how):
+def test_only_a_fault_is_called_a_kill(how):
     explanation = graceful(how).explain().lower()
-    assert ("the lab" in explanation) == (how == CRASHED)
+    assert "the lab" not in explanation and "was stopped" not in explanation
     assert ("killed" in explanation) == (how == CRASHED)
 
 

@@ -282,7 +282,7 @@ def test_a_broker_restart_is_only_in_the_histories_of_unfinished_tasks():
     ledger.actions = (LabAction(3.9, Action.RESTART_BROKER),)
     histories = task_histories(ledger, ledger.task_ids())
     assert [history.entries[-1].at for history in histories.values()] == [2, 4, 4]
-    assert "the lab" in histories["message#3"].entries[-1].what
+    assert "restarted" in histories["message#3"].entries[-1].what
 
 
 @pytest.mark.parametrize("by_lab", [True, False])

@@ -38,19 +38,19 @@ def texts(run):
 
 
 @pytest.mark.parametrize(
-    ("kind", "action"),
+    ("kind", "action", "words"),
     [
-        (Kind.CRASHED, Action.KILL),
-        (Kind.CRASHED, Action.STOP),
-        (Kind.STOPPED, Action.STOP),
-        (Kind.DISCONNECTED, Action.CUT),
-        (Kind.DISCONNECTED, Action.DROP_ACK),
+        (Kind.CRASHED, Action.KILL, "s killed"),
+        (Kind.CRASHED, Action.STOP, "s stopped"),
+        (Kind.STOPPED, Action.STOP, "s stopped"),
+        (Kind.DISCONNECTED, Action.CUT, "the lab"),
+        (Kind.DISCONNECTED, Action.DROP_ACK, "the lab"),
     ],
 )
-def test_every_text_names_the_lab_once_for_a_disconnect_that_it_caused(kind, action):
+def test_every_text_names_the_cause_of_a_disconnect_once(kind, action, words):
     caused = texts(ben_leaves(kind, (2.9, action, "Ben")))
     for text, usual in zip(caused, texts(ben_leaves(kind)), strict=True):
-        assert text.lower().count("the lab") == usual.lower().count("the lab") + 1, text
+        assert text.lower().count(words) == usual.lower().count(words) + 1, text
 
 
 @pytest.mark.parametrize(
