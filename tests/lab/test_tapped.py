@@ -265,7 +265,7 @@ def test_the_timeline_shows_a_process_as_frozen_only_if_the_lab_froze_it(lab):
     ada.thaw()
     ben.thaw()
     chart = charts.timeline(lab.finish())
-    assert chart.sentence.count("frozen") == 1 and "Ada was frozen by the lab from" in chart.sentence
+    assert chart.sentence.count("frozen") == 1 and "Ada was frozen from" in chart.sentence
     assert ["frozen" in text.get_text() for text in chart.axes[0].texts].count(True) == 1
 
 

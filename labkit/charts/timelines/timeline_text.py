@@ -151,7 +151,7 @@ def _trouble(history: RunHistory) -> Iterator[str]:
         )
     if history.paused:
         pauses = [
-            f"{called(name)} was {pause_word(history, name)} by the lab {period(history, start, end)}"
+            f"{called(name)} was {pause_word(history, name)} {period(history, start, end)}"
             for name, start, end in history.paused
         ]
         yield f"{some(pauses, MAX_NAMED)}."

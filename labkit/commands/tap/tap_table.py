@@ -21,7 +21,8 @@ ALIGN = [str.ljust, str.ljust, *[str.rjust] * 5]
 ALL_QUEUES_HINT = "To watch every queue, use --queue '*'."
 HEARTBEAT_HINT = (
     "This usually means that a long task is blocking the thread that sends the heartbeats. Do the work in another"
-    " thread, or raise the heartbeat timeout."
+    " thread, or raise the heartbeat timeout. pika.Connection also stops sending heartbeats while its buffer of 1,000"
+    " deliveries is full, which basic_qos(prefetch_count=1) prevents."
 )
 NETWORK_FAULTS = (
     "silence",

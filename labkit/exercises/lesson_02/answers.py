@@ -140,7 +140,8 @@ def reveal_reads(lab: Lab, prediction: Prediction, ada: Worker, count: int, queu
         str(ready or "none"),
         "All the tasks are in the memory of Ada's process. Ten times as many tasks would use 1 GB, and a large"
         " enough backlog would exhaust the worker's memory. This happens with any client that keeps reading from"
-        " the network while a task is running, including pika.Connection, aio-pika, and the Java and Go clients."
+        " the network while a task is running, including aio-pika and the Go client. pika.Connection stops reading"
+        " once it holds 1,000 messages, which would be 200 MB here, but then it can't send heartbeats either."
         " pika's older BlockingConnection doesn't read during a task, so it receives only what fits in the"
         " network buffers.\nThe usual protection is a prefetch limit (lesson 05). But prefetch counts"
         " unacknowledged messages, and with auto_ack=True there aren't any, so the limit has no effect.",

@@ -215,9 +215,9 @@ def test_the_sentence_has_the_start_and_the_end_of_a_pause():
         (1.0, Kind.PAUSED, None, "Ada", None), (3.0, Kind.RESUMED, None, "Ada", None),
         (4.0, Kind.FINISHED, "t-1", "Ada", None), (4.0, Kind.ACKNOWLEDGED, "t-1", "Ada", None),
     ]  # fmt: skip
-    assert "Ada was paused by the lab from 1.0 s to 3.0 s." in texts_of(Ledger.from_events(events))[1]
+    assert "Ada was paused from 1.0 s to 3.0 s." in texts_of(Ledger.from_events(events))[1]
     going_on = Ledger.from_events([event for event in events if event[1] is not Kind.RESUMED])
-    assert "Ada was paused by the lab from 1.0 s to 4.0 s." in texts_of(going_on)[1]
+    assert "Ada was paused from 1.0 s to 4.0 s." in texts_of(going_on)[1]
 
 
 def test_a_comparison_of_clients_outside_the_lab_never_says_done():
