@@ -5,6 +5,7 @@ import { addNarrowScreens } from "./narrow_screens.js";
 import { addNewLines } from "./new_lines.js";
 import { addPresenting } from "./presenting.js";
 import { addSavedWidgets } from "./saved_widgets.js";
+import { addSaving } from "./saving.js";
 import { ignoreOutdatedSetting } from "./slides_setting.js";
 import { addStepping } from "./stepping.js";
 import { addSubshells } from "./subshells.js";
@@ -29,6 +30,7 @@ export default {
   autoStart: true,
   activate(app) {
     addSavedWidgets(app); // before JupyterLab reopens any notebook
+    addSaving(app);
     addSubshells(app);
     if (startedByLab) ignoreOutdatedSetting(app.serviceManager);
     app.restored.then(() => {
