@@ -1,7 +1,8 @@
 """Keep the programs that learners take from lesson to lesson in step with the cells that show them.
 
 ``%%keep 04 worker.py`` at the top of a cell writes the cell to ``worker.py``, as ``%%writefile`` does. An edit made in
-a cell is safe in its notebook. An edit made to the file itself is backed up before a cell replaces it.
+a cell is safe in its notebook. Before a cell replaces the file, it's backed up if it has been edited itself, or if an
+earlier kernel wrote it from a cell that no saved notebook has.
 
 ``%%keep as web.py`` does the same for a file that belongs to one experiment. Such a program may be wrong on purpose,
 so the lab doesn't point out its mistakes.
@@ -15,12 +16,14 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from labkit.base.log import ignoring
 from labkit.errors import UsageError
 from labkit.lab import open_labs
 from labkit.lesson.leftover_emails import mention_leftover_emails
 from labkit.lesson.program_file import NO_LESSON, ProgramFile
 from labkit.lesson.program_file import digest as digest
 from labkit.programs.program_lookup import kept_names
+from labkit.setup.course_folder import KEEPS, lesson_folder, notebooks_in, read_notebook, source_of
 
 _LINE = re.compile(r"(\d\d[a-z]?) ([a-z_]+\.py)")
 _AS_LINE = re.compile(r"as ([\w./][\w./-]*)")
@@ -34,7 +37,7 @@ def keep(line: str, cell: str) -> None:
     Raises UsageError for a line of another form, and SetupError if the file can't be written.
     """
     lesson, file = _register(line)
-    _save(file, lesson, cell)
+    _save(file, lesson, cell, is_only_copy=_is_only_copy(file, cell))
     _cells_run[file.path] = cell
 
 
@@ -85,7 +88,7 @@ def provide(line: str, saved_cell: str, saved_at: int) -> None:
         is_newer = file.path not in _cells_run and origin.lesson == lesson and origin.written_at > saved_at
         if is_newer or origin.digest == digest(cell):
             return
-    _save(file, lesson, cell)
+    _save(file, lesson, cell, is_only_copy=_is_only_copy(file, cell))
 
 
 def mention_edits(name: str) -> None:
@@ -109,13 +112,29 @@ def _register(line: str) -> tuple[str, ProgramFile]:
     return lesson, ProgramFile(name)
 
 
-def _save(file: ProgramFile, lesson: str, cell: str) -> None:
+def _is_only_copy(file: ProgramFile, cell: str) -> bool:
+    """Return True if this cell is about to replace another kernel's program, which isn't in any saved notebook."""
+    if not file.path.is_file() or file.contains(cell):
+        return False
+    if file.path in _cells_run and file.contains(_cells_run[file.path]):
+        return False
+    for notebook in [*notebooks_in(Path()), *notebooks_in(lesson_folder())]:
+        with ignoring(UsageError, OSError):
+            for saved_cell in read_notebook(notebook)["cells"]:
+                source = source_of(saved_cell)
+                if KEEPS.match(source) and file.contains(source.partition("\n")[2]):
+                    return False
+    return True
+
+
+def _save(file: ProgramFile, lesson: str, cell: str, *, is_only_copy: bool = False) -> None:
     """Write the file, and say what it has replaced."""
     previous = file.origin()
     changes_file = not file.contains(cell)
-    backup = file.write(lesson, cell.removesuffix("\n") + "\n")
+    was_edited = file.is_edited()
+    backup = file.write(lesson, cell.removesuffix("\n") + "\n", is_only_copy=is_only_copy)
     sentences = [f"Saved {file.name}."]
-    if backup and previous:
+    if backup and previous and was_edited:
         sentences.append(f"You had edited the file itself, so your version is now in {backup}.")
     elif backup:
         sentences.append(f"The previous version is now in {backup}.")

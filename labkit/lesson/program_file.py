@@ -81,15 +81,17 @@ class ProgramFile:
         origin = self.origin()
         return origin is None or origin.digest != self._digest()
 
-    def write(self, lesson: str, text: str) -> Path | None:
+    def write(self, lesson: str, text: str, *, is_only_copy: bool = False) -> Path | None:
         """Write a cell's program. Return the backup's path if the file needed one.
+
+        It needs one if it has been edited, or if it ``is_only_copy`` of what a cell once wrote.
 
         Raises SetupError if that fails, as on a full disk. The file is never left half written.
         """
         backup = None
         with reporting_write_errors(f"{self.name} can't be saved"):
             if not self.contains(text):
-                if self.is_edited():
+                if is_only_copy or self.is_edited():
                     backup = back_up(Path(self.name))
                 self.path.parent.mkdir(parents=True, exist_ok=True)
                 save_files(self.name, PROGRAM, text, merged=True)

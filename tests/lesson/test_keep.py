@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 from types import SimpleNamespace
 
+import nbformat
 import pytest
 from support.base.full_disk import files_in, filling_disk
 
@@ -33,6 +34,9 @@ def restart_kernel():
 
 
 def keep_in_another_kernel(line, cell):
+    """Run a cell of another notebook, and save that notebook."""
+    cells = [nbformat.v4.new_code_cell(f"%%keep {line}\n{cell}")]
+    nbformat.write(nbformat.v4.new_notebook(cells=cells), "other.ipynb")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(kept_programs, "_cells_run", {})
         keep(line, cell)
@@ -47,6 +51,17 @@ def test_an_edit_made_in_any_lessons_cell_is_replaced_without_a_backup(lesson):
     keep_in_another_kernel(f"{lesson} worker.py", EDITED)
     keep("04 worker.py", ORIGINAL)
     assert programs() == {"worker.py": ORIGINAL}
+
+
+@pytest.mark.parametrize("line", ["04 worker.py", "05 worker.py", "as worker.py"])
+def test_an_edit_that_its_notebook_has_lost_is_backed_up(line, capsys):
+    keep("04 worker.py", EDITED)
+    restart_kernel()
+    Path("damaged.ipynb").write_text("{")
+    keep(line, ORIGINAL)
+    assert "file itself" not in capsys.readouterr().out
+    keep(line, OTHER)
+    assert programs() == {"worker.py": OTHER, "backups/worker-1.py": EDITED}
 
 
 def test_each_edit_to_the_file_gets_one_backup_across_restarts(capsys):
@@ -100,15 +115,18 @@ def test_an_experiment_restores_its_cells_version_including_unsaved_edits(distur
     keep("04 worker.py", EDITED)
     disturb()
     provide("04 worker.py", ORIGINAL, LONG_AGO)
-    assert programs() == {"worker.py": EDITED}
+    assert WORKER.read_text() == EDITED
 
 
-@pytest.mark.parametrize(("saved_at", "expected"), [(LONG_AGO, EDITED), (JUST_NOW, ORIGINAL)])
+@pytest.mark.parametrize(
+    ("saved_at", "expected"),
+    [(LONG_AGO, {"worker.py": EDITED}), (JUST_NOW, {"worker.py": ORIGINAL, "backups/worker-1.py": EDITED})],
+)
 def test_after_a_restart_the_most_recent_version_of_the_cell_counts(saved_at, expected):
     keep("04 worker.py", EDITED)
     restart_kernel()
     provide("04 worker.py", ORIGINAL, saved_at)
-    assert programs() == {"worker.py": expected}
+    assert programs() == expected
 
 
 def test_a_line_without_lesson_or_program_is_refused():
