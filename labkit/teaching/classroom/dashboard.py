@@ -7,6 +7,7 @@ The page opens on "How to join", and switches to the question when the first lea
 from __future__ import annotations
 
 import threading
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -30,12 +31,21 @@ class Dashboard:
     """The page of the class whose virtual host is at ``url``. ``close()`` ends the connection.
 
     ``teacher`` is the sender of the teacher's own notebooks, which don't count as a learner's. The page shows only
-    text from the course and from those notebooks.
+    text from the course and from those notebooks. ``stored_results`` are the messages about exercises that arrived
+    before the class was restarted.
     """
 
-    def __init__(self, url: str, invitation: Invitation | None = None, teacher: str = "") -> None:
+    def __init__(
+        self,
+        url: str,
+        invitation: Invitation | None = None,
+        teacher: str = "",
+        stored_results: Iterable[Mapping[str, Any]] = (),
+    ) -> None:
         self.tally = Tally(teacher)
         self._filter = AnswerFilter(teacher)
+        for result in stored_results:
+            self.tally.add(CHECK, self._filter.apply(CHECK, result).message)
         self._left_out: set[tuple[str, str]] = set()  # by sender and question
         self._invitation = invitation or Invitation()
         self._view = ""  # "join", "question" or "progress"; empty until the teacher picks one

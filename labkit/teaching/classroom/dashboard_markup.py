@@ -94,10 +94,11 @@ def progress(tally: Tally) -> str:
     """Return how many learners are in each lesson, and the results of the latest exercises, without names."""
     lessons = sorted(Counter(tally.lessons.values()).items())
     where = " · ".join(f"{lesson_name(lesson)}: {plural(count, 'learner')}" for lesson, count in lessons)
-    html = f"<h1>Progress</h1><p>{escape(where) or 'Nobody has opened a lesson yet.'}</p>"
+    html = f"<h1>Progress</h1><p>{escape(where) or 'Nobody has opened a lesson since the class started.'}</p>"
     rows = ""
-    for (lesson, title), marks in list(tally.exercises.items())[-MAX_EXERCISES:]:
-        counts = Counter(marks.values())
+    # Sorted, so that the rows don't change places with every result.
+    for lesson, title in sorted(list(tally.exercises)[-MAX_EXERCISES:]):
+        counts = Counter(tally.exercises[lesson, title].values())
         numbers = "".join(f"<td>{counts[mark]}</td>" for mark in COLUMNS)
         rows += f"<tr><th>{escape(lesson_name(lesson))}: {escape(title)}</th>{numbers}</tr>"
     if rows:

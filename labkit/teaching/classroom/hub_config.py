@@ -5,21 +5,24 @@ from __future__ import annotations
 import atexit
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
 import threading
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 from filelock import FileLock
 from jupyterhub.app import JupyterHub
 from jupyterhub.auth import Authenticator
-from jupyterhub.handlers import BaseHandler
+from jupyterhub.handlers import BaseHandler, LoginHandler
 from jupyterhub.spawner import SimpleLocalProcessSpawner
 from tornado.web import HTTPError
 
 from labkit import brokers
+from labkit.base.paths import write_private
 from labkit.base.ports import LOOPBACK
 from labkit.setup import jupyter_settings
 from labkit.teaching.classroom import overview, sandbox, teacher_page
@@ -32,6 +35,7 @@ from labkit.teaching.classroom.hub import (
     environment,
 )
 from labkit.teaching.classroom.join_class import CODE, PATH
+from labkit.teaching.classroom.results import Results
 from labkit.teaching.classroom.roster import TEACHER, Roster
 
 LOGIN_FORM = """
@@ -42,7 +46,7 @@ LOGIN_FORM = """
   <input id="code" name="password" autofocus autocomplete="off" autocapitalize="off" spellcheck="false"
          style="width:100%; font:inherit; letter-spacing:.1em">
   {% if login_error %}
-  <p role="alert">That code isn't valid. A code has eight letters and no digits.</p>
+  <p role="alert">{{login_error | e}}</p>
   {% endif %}
   <button style="font:inherit; margin-top:.5em">Join the class</button>
 </form>"""
@@ -53,14 +57,31 @@ home = Path(settings["home"])
 roster, broker = Roster(home), brokers.find()
 
 
+class Login(LoginHandler):
+    """The login page. On a shared computer, the browser may have come to it from the previous learner's JupyterLab."""
+
+    def get_next_url(self, user: Any = None, default: str | None = None) -> str:
+        """Return the page that the browser asked for, or the member's first page if that one is someone else's."""
+        url: str = super().get_next_url(user, default)
+        named = {member.name for member in roster if re.search(rf"\b{member.name}\b", unquote(url))}
+        if user and named - {user.name}:
+            return str(self.hub.base_url)
+        return url
+
+
 class Codes(Authenticator):
     """Log a member in by the code alone."""
 
     custom_html = LOGIN_FORM
 
-    async def authenticate(self, handler: Any, data: dict[str, str]) -> dict[str, object] | None:
+    async def authenticate(self, handler: Any, data: dict[str, str]) -> dict[str, object]:
         member = roster.member_with(data["password"])
-        return None if member is None else {"name": member.name, "admin": member.name == TEACHER}
+        if member is None:
+            raise HTTPError(403, "That code isn't valid. A code has eight letters and no digits.")
+        return {"name": member.name, "admin": member.name == TEACHER}
+
+    def get_handlers(self, app: Any) -> list[tuple[str, type[LoginHandler]]]:
+        return [("/login", Login)]
 
 
 class Server(SimpleLocalProcessSpawner):
@@ -126,6 +147,10 @@ def prepare(spawner: Any) -> None:
             teacher_page.FINGERPRINT: settings["fingerprint"],
         }
         spawner.default_url = f"/{teacher_page.PATH}"
+        accounts = {roster.account(learner.name, broker): learner.name for learner in roster}
+        write_private(
+            folder / teacher_page.STORED_RESULTS, json.dumps(Results(roster, accounts).as_messages())
+        )
 
 
 def end_with_the_class() -> None:

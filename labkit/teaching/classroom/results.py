@@ -21,9 +21,8 @@ from labkit.lesson.votes import CHECK
 from labkit.teaching.classroom.answer_filter import AnswerFilter
 from labkit.teaching.classroom.csv_table import LEFT_ALONE, CsvTable
 from labkit.teaching.classroom.roster import Member, Roster
-from labkit.teaching.classroom.vote_count import clean_text
+from labkit.teaching.classroom.vote_count import SOLVED, clean_text
 
-SOLVED = "right"
 UNSOLVED = ("", "wrong", "not attempted")  # the only cells that a later export overwrites
 EXERCISE = re.compile(r".*: ")  # "lesson: title", even if only an earlier export knows about the exercise
 MAX_TEXT = 100  # characters of a lesson or an exercise in a heading
@@ -58,6 +57,15 @@ class Results:
         if marks.get(exercise) != SOLVED:
             marks[exercise] = filtered.message["answer"]
         write_private(self._file, json.dumps(self._marks))
+
+    def as_messages(self) -> list[dict[str, str]]:
+        """Return each stored result as the message of the kind "check" that its account would send."""
+        messages = []
+        for account, member in self._accounts.items():
+            for exercise, mark in self._marks.get(member, {}).items():
+                lesson, _, title = exercise.partition(": ")
+                messages.append({"who": account, "lesson": lesson, "question": title, "answer": mark})
+        return messages
 
     def export(self, file: Path) -> list[str]:
         """Write a row for each learner to a CSV file, or add the latest results to the table that's already in it.

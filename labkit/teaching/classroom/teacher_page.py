@@ -5,6 +5,7 @@ The server counts the answers from the moment it starts, so the page can be relo
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from pathlib import Path
@@ -21,6 +22,8 @@ PATH = "labkit/class"
 # Environment variables that only the teacher's server has.
 ADDRESS = "LABKIT_CLASS_ADDRESS"
 FINGERPRINT = "LABKIT_CLASS_FINGERPRINT"
+# In the teacher's folder, where the hub puts it, because a sandbox hides the class's own file.
+STORED_RESULTS = Path(".jupyter", "stored-results.json")
 ONE_LINE = 140  # vw; divided by the number of characters, this is a font size at which they fit on a line
 
 
@@ -37,7 +40,10 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
 
     invitation = Invitation(os.environ[ADDRESS], os.environ.get(FINGERPRINT, ""))
     dashboard = Dashboard(
-        os.environ[votes.CLASS], invitation, teacher=f"anonymous:{os.environ[votes.SENDER]}"
+        os.environ[votes.CLASS],
+        invitation,
+        teacher=f"anonymous:{os.environ[votes.SENDER]}",
+        stored_results=json.loads((Path.home() / STORED_RESULTS).read_text(encoding="utf-8")),
     )
     start = re.escape(server.base_url + PATH)
     application: web.Application = server.web_app

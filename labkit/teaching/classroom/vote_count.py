@@ -12,6 +12,7 @@ from labkit.lesson.votes import CHECK
 MAX_TEXT = 300  # characters that are kept of a text: every learner can send any message
 MAX_ANSWER = 2000  # characters; the answer to a table names every cell
 MAX_OPTIONS = 20
+SOLVED = "right"  # the mark of an exercise, which a later attempt doesn't take away
 
 
 @dataclass(eq=False)
@@ -59,7 +60,7 @@ class Tally:
         self._teacher = teacher
         self.lessons: dict[str, str] = {}  # by learner: the lesson that they were in last
         self.questions: dict[tuple[str, str], Poll] = {}  # by lesson and text, the newest last
-        # By lesson and title: the last result of each learner.
+        # By lesson and title, the most recently checked last: each learner's result, as in the export.
         self.exercises: dict[tuple[str, str], dict[str, str]] = {}
         self.latest: dict[str, Poll] = {}  # by learner: the question of its last message
 
@@ -80,7 +81,10 @@ class Tally:
             return
         if kind == CHECK:
             if text:
-                self.exercises.setdefault((lesson, text), {})[learner] = answer
+                marks = self.exercises.pop((lesson, text), {})
+                if marks.get(learner) != SOLVED:
+                    marks[learner] = answer
+                self.exercises[lesson, text] = marks
             return
         if learner == self._teacher:
             if kind == "outcome" and (lesson, text) in self.questions:

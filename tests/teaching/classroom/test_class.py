@@ -17,6 +17,7 @@ import pytest
 import requests
 import websocket
 from jupyter_client.session import Session
+from playwright.sync_api import expect
 from support.base.servers import free_port
 from support.browser import anonymous_requests
 from support.browser.browsing import READY, run_all
@@ -52,6 +53,10 @@ ASKS = [
     "import time\nwhile asked.answer is None:\n    time.sleep(0.1)",
     "asked.reveal('both')",
 ]
+STORED_RESULTS = {  # by an earlier start of the class
+    "learner-01": {"02: Peek at a message": "right", "02: Not in the course": "right"},
+    BROKEN: {"02: Peek at a message": "wrong"},
+}
 
 
 @pytest.fixture(scope="module")
@@ -67,6 +72,7 @@ def school(rabbitmq, any_bubblewrap, tmp_path_factory):
     nbformat.write(asks, work / "asks.ipynb")
     (work / anonymous_requests.PRIVATE_PICTURE).write_bytes(b"the learner's own")
     (work.parent / BROKEN).touch()
+    (home / ".labkit" / "class" / "results.json").write_text(json.dumps(STORED_RESULTS))
     (home / "diary.txt").write_text("private")
     (work / "overview.md").symlink_to(home / "diary.txt")
     options = ["--allow-root"] if os.geteuid() == 0 else []
@@ -204,6 +210,27 @@ def log_in(browser, school, name):
     page.get_by_role("button", name="Join the class").click()
     page.wait_for_url(f"**/user/{name}/lab**", timeout=READY, wait_until="commit")
     return page
+
+
+def test_a_code_leads_to_its_own_page_from_anyones_address_and_progress_has_the_stored_results(
+    browser, school
+):
+    def enter_code(name, start):
+        page.context.clear_cookies()
+        page.goto(f"{school.address}/{start}", timeout=READY)
+        page.get_by_label("Your code").fill(school.codes[name])
+        page.get_by_role("button", name="Join the class").click(timeout=READY)
+
+    with browser.new_page(ignore_https_errors=True) as page:
+        enter_code("teacher", "user/learner-01/lab")
+        page.get_by_role("button", name="Progress").click(timeout=READY)
+        expect(page.locator("tbody td")).to_have_text(["1", "1", "0"], timeout=READY)
+        for start, end in (
+            ("user/teacher/lab", "lab/tree/overview.md"),
+            ("user/learner-01/lab/tree/a", "lab/tree/a"),
+        ):
+            enter_code("learner-01", start)
+            page.wait_for_url(f"**/user/learner-01/{end}*", timeout=READY, wait_until="commit")
 
 
 @pytest.mark.night

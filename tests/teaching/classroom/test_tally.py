@@ -176,12 +176,19 @@ def test_a_learner_with_several_kernels_is_counted_once(monkeypatch, tmp_path):
     assert [poll.lesson for poll in tally.latest.values()] == ["02_lost_messages"]
 
 
-def test_exercises_are_counted_by_their_last_result():
+def test_exercises_are_counted_by_their_last_result_until_they_are_solved():
     tally = Tally()
-    for who, mark in (("a", "wrong"), ("a", "right"), ("b", "wrong"), ("c", "not attempted")):
+    for who, mark in (("a", "wrong"), ("a", "right"), ("a", "wrong"), ("b", "wrong"), ("c", "not attempted")):
         tally.add("check", {"who": who, "lesson": "03", "question": "settle", "answer": mark})
     assert "settle</th><td" in (page := dashboard_markup.progress(tally))
     assert page.count(">1</td>") == 3  # right, not yet right, not attempted
+
+
+def test_an_exercise_returns_to_the_page_when_someone_works_on_it_again():
+    tally = Tally()
+    for number in [*range(dashboard_markup.MAX_EXERCISES + 1), 0]:
+        tally.add("check", {"who": "a", "lesson": "03", "question": f"part {number}", "answer": "wrong"})
+    assert re.findall(r"part (\d)", dashboard_markup.progress(tally)) == [*"02345678"]
 
 
 def test_html_and_half_a_character_in_a_message_are_shown_as_text():
