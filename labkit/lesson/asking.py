@@ -93,11 +93,6 @@ def radio_buttons(options: Sequence[str], chosen: Callable[[str], object], selec
     return buttons
 
 
-def saved_answer(text: str) -> str:
-    """Return invisible HTML for a question's widget. The lab's JupyterLab shows ``text`` in the reopened notebook."""
-    return f'<span data-labkit-answer="{html.escape(text)}"></span>'
-
-
 def as_html(options: Sequence[str]) -> str:
     """Return the options as an HTML list."""
     return f"<ul>{''.join(f'<li>{html.escape(option)}</li>' for option in options)}</ul>"

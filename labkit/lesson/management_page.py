@@ -16,8 +16,9 @@ from labkit.base.notebook import in_notebook, show_note
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
-from labkit.lesson.asking import ask, feedback_area, saved_answer
+from labkit.lesson.asking import ask, feedback_area
 from labkit.lesson.cards import card, html_lines
+from labkit.lesson.given_answers import answers
 
 _PAGES = {  # by name: what its tab says, and its path
     "overview": ("Overview", "#/"),
@@ -32,7 +33,6 @@ EXPERIMENT_OVER = (
     "The experiment that this question refers to has ended. Run this section's cells again, then take"
     " another look."
 )
-_solved: dict[str, str] = {}  # by question: the card for its right answer, for a cell that is run again
 
 
 def page(lab: Lab, name: str, queue: str = "") -> tuple[str, str]:
@@ -124,11 +124,14 @@ class PageQuestion:
         """Return the style and the text of the card that answers the learner."""
         try:
             if self.matches(found):
-                return "right", f"✔ That's right. {self.why}".rstrip()
+                return self._praise()
             result = "wrong", f"✘ Not quite. {self._advice(found.strip())} {self._hint}".rstrip()
         except LabError as error:
             result = "neutral", str(error)
         return ("neutral", EXPERIMENT_OVER) if self._ended else result
+
+    def _praise(self) -> tuple[str, str]:
+        return "right", f"✔ That's right. {self.why}".rstrip()
 
     def _advice(self, typed: str) -> str:
         """Return what to try after this wrong answer, without giving the right one away."""
@@ -172,16 +175,23 @@ class PageQuestion:
             description="Your answer", placeholder="Your answer", layout={"width": "22em"}
         )
         button = ipywidgets.Button(description="Check")
-        result = feedback_area(_solved.get(self.question, ""))
+        result = feedback_area()
+        # The broker's numbers change, so only an answer that was right is kept, and it isn't checked again.
+        right_answer = answers.recall(self.question)
+
+        def show_feedback(typed: str, style: str, message: str) -> None:
+            nonlocal right_answer
+            if style == "right":
+                right_answer = typed
+            saved = answers.keep(self.question, right_answer, f"Your answer: {typed}\n{message}")
+            result.value = card(style, "", html_lines(message)) + saved
 
         def check(_: object) -> None:
             if entry.value.strip():
-                style, message = self._judged(entry.value)
-                saved = saved_answer(f"Your answer: {entry.value}\n{message}")
-                result.value = card(style, "", html_lines(message)) + saved
-                if style == "right":
-                    _solved[self.question] = result.value
+                show_feedback(entry.value, *self._judged(entry.value))
 
+        if right_answer is not None:
+            show_feedback(right_answer, *self._praise())
         button.on_click(check)
         entry.observe(check, "value")  # after Enter, or when the field loses the focus
         entry.continuous_update = False

@@ -8,7 +8,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit.lesson import votes
-from labkit.lesson.asking import saved_answer
 
 CONTINUE = "Press Shift+Enter to continue."
 # The notebook can't know which predictions the teacher puts to a vote, or whether this is homework.
@@ -22,15 +21,20 @@ class PredictionNote:
         self.widget = widget
         self._answer: str | None = None
         self._status = ""
+        self._saved = ""
         self._is_complete = False
         self._is_revealed = False
         self._reply: Mapping[str, Any] = {}
         self._lock = threading.Lock()
 
-    def show_answer(self, answer: str | None, status: str = "", *, complete: bool = True) -> None:
-        """Show the answer, or the text ``status`` in its place. Only a complete answer gets a next step."""
+    def show_answer(self, answer: str | None, saved: str, status: str = "", *, complete: bool = True) -> None:
+        """Show the answer, or the text ``status`` in its place. Only a complete answer gets a next step.
+
+        ``saved`` is the invisible HTML from which JupyterLab saves the answer.
+        """
         with self._lock:
             self._answer = answer
+            self._saved = saved
             self._status = status
             self._is_complete = complete and answer is not None
             self._draw()
@@ -49,8 +53,8 @@ class PredictionNote:
 
     def _draw(self) -> None:
         sentences = " ".join(filter(None, [self._about_answer(), self._about_vote(), self._next_step()]))
-        saved = saved_answer("" if self._answer is None else f"Your prediction: {self._answer}")
-        self.widget.value = f'<div style="font-size:1.1em; padding:.2em 0 .5em 1em">{sentences}</div>{saved}'
+        line = f'<div style="font-size:1.1em; padding:.2em 0 .5em 1em">{sentences}</div>'
+        self.widget.value = line + self._saved
 
     def _about_answer(self) -> str:
         if self._status:

@@ -14,6 +14,7 @@ from labkit.lesson import changes, votes
 from labkit.lesson.asking import as_html, as_text, ask, feedback_area, radio_buttons
 from labkit.lesson.cards import ANNOUNCED, Passage, card, folded, html_lines, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
+from labkit.lesson.given_answers import answers
 from labkit.lesson.prediction_note import PredictionNote
 from labkit.lesson.reworded_options import option_for
 
@@ -22,10 +23,6 @@ ASKED = "Predict: "
 OUTCOME_KEY = "labkit_outcome"
 # The slides read both keys, to tell the phones in the room what is on screen.
 QUESTION_KEY = "labkit_question"
-
-# By question, until the outcome is known. A click on an answer selects the cell of the question, so that Shift+Enter
-# runs it once more: it must not forget the answer then.
-_open: dict[str, Prediction] = {}
 
 
 class Prediction:
@@ -73,7 +70,6 @@ class Prediction:
         """
         if changes.report_pause():
             return
-        _open.pop(self.question, None)
         for entry in self._entries:
             entry.disabled = True
             self._note.finish()
@@ -196,13 +192,23 @@ class Prediction:
         return as_html(self.options) if self.options else ""
 
     def _all_widgets(self) -> list[Any]:
-        if type(earlier := _open.get(self.question)) is type(self):
-            self.answer = earlier.answer
-        _open[self.question] = self
+        self.answer = self._restored(answers.recall(self._key()))
         self._note = PredictionNote(feedback_area())
         widgets = self._widgets()
         self._answered()
         return [*widgets, self._note.widget]
+
+    def _key(self) -> str:
+        """Return what identifies this prediction. A lesson can ask the same question with different options."""
+        return " | ".join([self.question, *self._choices()])
+
+    def _restored(self, stored: Any) -> Any:
+        """Return the answer for a value from ``_stored``."""
+        return stored
+
+    def _stored(self) -> Any:
+        """Return the answer as a value that JSON can hold."""
+        return self.answer
 
     def _widgets(self) -> list[Any]:
         """Return the widgets below the question, and put those for the answer into ``_entries``."""
@@ -216,11 +222,13 @@ class Prediction:
         return [buttons]
 
     def _answered(self, problem: str = "") -> None:
-        self._note.show_answer(self._answer_text(), problem)
+        self._keep_and_show(problem)
         self._vote(options=[*self.options])
 
-    def _answer_text(self) -> str | None:
-        return None if self.answer is None else self._as_text(self.answer)
+    def _keep_and_show(self, status: str, *, complete: bool = True) -> None:
+        text = None if self.answer is None else self._as_text(self.answer)
+        saved = answers.keep(self._key(), self._stored(), f"Your prediction: {text}" if text else "")
+        self._note.show_answer(text, saved, status, complete=complete)
 
     def _vote(self, **choices: list[str]) -> None:
         """Send the answer to the class, with the ``choices`` that the teacher's page has to show."""
@@ -328,11 +336,21 @@ class _Grid(Prediction):
         cells = [f"{row}, {column}" for row in self.rows for column in self.columns]
         return {"cells": cells, "states": [*self.states]}
 
+    def _restored(self, stored: Any) -> Any:
+        if stored is None:
+            return None
+        return {(row, column): state for row, column, state in stored}
+
+    def _stored(self) -> Any:
+        if self.answer is None:
+            return None
+        return [[row, column, state] for (row, column), state in self.answer.items()]
+
     def _answered(self, problem: str = "") -> None:
         cells = self._form()["cells"]
         filled = len(self.answer or {})
         status = f"You have filled in {filled} of {len(cells)}." if filled else ""
-        self._note.show_answer(self._answer_text(), problem or status, complete=filled == len(cells))
+        self._keep_and_show(problem or status, complete=filled == len(cells))
         self._vote(cells=cells, states=[*self.states])
 
     def _static_html(self) -> str:
@@ -349,11 +367,11 @@ class _Grid(Prediction):
             menu.layout.width = "11em"
 
             def chosen(change: dict) -> None:
-                answers = dict(self.answer or {})
-                answers.pop((row, column), None)
+                states = dict(self.answer or {})
+                states.pop((row, column), None)
                 if change["new"] != "?":
-                    answers[row, column] = change["new"]
-                self.answer = answers or None
+                    states[row, column] = change["new"]
+                self.answer = states or None
                 self._answered()
 
             menu.observe(chosen, "value")

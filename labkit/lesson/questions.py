@@ -9,10 +9,9 @@ from typing import Any
 
 from labkit.base.notebook import in_notebook
 from labkit.errors import UsageError
-from labkit.lesson.asking import as_html, as_text, ask, feedback_area, radio_buttons, saved_answer
+from labkit.lesson.asking import as_html, as_text, ask, feedback_area, radio_buttons
 from labkit.lesson.cards import card, folded, html_lines
-
-_answers: dict[str, str] = {}  # by question: a cell that is run again shows what was chosen last
+from labkit.lesson.given_answers import answers
 
 
 @dataclass(frozen=True)
@@ -77,12 +76,11 @@ class Question:
         result = feedback_area()
 
         def chosen(answer: str) -> None:
-            _answers[self.text] = answer
             right, message = self.judge(answer)
-            saved = saved_answer(f"Your answer: {answer}\n{message}")
+            saved = answers.keep(self.text, answer, f"Your answer: {answer}\n{message}")
             result.value = card("right" if right else "wrong", "", html_lines(message)) + saved
 
-        buttons = radio_buttons(self.options, chosen, _answers.get(self.text))
+        buttons = radio_buttons(self.options, chosen, answers.recall(self.text))
         if buttons.value is not None:
             chosen(buttons.value)
         return [buttons, result]

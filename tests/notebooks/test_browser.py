@@ -16,6 +16,7 @@ from jupyter_client import BlockingKernelClient
 from playwright.sync_api import expect
 from support.base.servers import without_proxy
 from support.browser.accessibility import violations
+from support.browser.any_jupyter import PANEL, RUN_CELL, run_cell
 from support.browser.browsing import (
     EXPOSED,
     READY,
@@ -24,6 +25,7 @@ from support.browser.browsing import (
     notebook_of,
     open_notebook,
     run_all,
+    saving_turned_on,
     scroll_through,
     stored,
 )
@@ -491,24 +493,71 @@ def test_a_narrow_screen_shows_a_lesson_without_the_sidebar_until_the_user_opens
             page.evaluate("jupyterapp.shell.expandLeft()")
 
 
+ANSWERED = [
+    FIELDS,
+    'guess = lesson.predict("Who?", options=["Ada", "Ben"])',
+    'lesson.Question("Sure?", ["yes", "no"], "yes", "Good.").ask()',
+    'guess.reveal("Ben")',
+    "import time",
+]
+LONG_EXPERIMENT = "import time; print('under' + 'way'); time.sleep(3600)"
+EDIT_LAST_CELL = f"(source) => {PANEL}.content.widgets.at(-1).model.sharedModel.setSource(source)"
+OVERLAPPING_SAVES = f"""async () => {{
+    const {{context}} = {PANEL};
+    const states = [];
+    await context.save();
+    context.saveState.connect((_, state) => states.push(state));
+    await Promise.all([context.save(), context.save()]);
+    return states.slice(-4);
+}}"""
+
+
 @pytest.mark.timeout(300)
-def test_a_reopened_question_shows_its_answer_and_how_to_get_it_back(page, jupyterlab):
-    sources = [FIELDS, 'lesson.predict("Who?", options=["Ada", "Ben"])']
-    with stored(nbformat.v4.new_notebook(cells=list(map(nbformat.v4.new_code_cell, sources)))) as path:
+def test_answers_and_a_running_cell_are_saved_unasked_and_outlive_the_kernel(page, jupyterlab):
+    notebook = nbformat.v4.new_notebook(cells=list(map(nbformat.v4.new_code_cell, ANSWERED)))
+    with stored(notebook) as path:
+        file = bootstrap.ROOT / path
+        fresh_copy = file.read_bytes()
+
+        def wait_until_saved(text):
+            until(lambda: text in file.read_text(encoding="utf-8"), f"{text!r} in the notebook's file")
+
         open_notebook(page, jupyterlab, path)
-        run_all(page)
-        page.get_by_role("radio", name="Ben").wait_for(timeout=READY)
-        page.get_by_placeholder("a number").click(timeout=READY)
-        for digit, number in (("4", 4), ("2", 42)):  # the field keeps the focus
-            page.keyboard.type(digit)
-            page.get_by_text(f"Your prediction: {number}.").wait_for(timeout=READY)
-        page.evaluate("jupyterapp.shell.currentWidget.context.save()")
-        page.evaluate("jupyterapp.shell.currentWidget.sessionContext.shutdown()")
+        with saving_turned_on(page):
+            for text in ("How many?", "Who?", "Sure?"):
+                run_cell(page, text)
+            page.get_by_role("radio", name="Ben").click(timeout=READY)
+            page.get_by_role("radio", name="yes").click(timeout=READY)
+            page.locator(".jp-OutputArea select").select_option("kept")
+            page.get_by_placeholder("a number").click(timeout=READY)
+            for digit, number in (("4", 4), ("2", 42)):  # the field keeps the focus
+                page.keyboard.type(digit)
+                wait_until_saved(f"Your prediction: {number}")
+            page.evaluate(EDIT_LAST_CELL, LONG_EXPERIMENT)
+            page.evaluate(RUN_CELL, LONG_EXPERIMENT)
+            wait_until_saved("underway")
+            # If these overlapped, JupyterLab would open its dialog about a changed file.
+            assert page.evaluate(OVERLAPPING_SAVES) == ["started", "completed"] * 2
+        page.evaluate(f"{PANEL}.sessionContext.shutdown()")
+
         open_notebook(page, jupyterlab, path)
         question = page.locator(".jp-OutputArea-output", has_text="Predict: How many?")
         question.get_by_text("Your prediction: 42", exact=True).wait_for(timeout=READY)
         hints = page.get_by_text("controls aren't saved")
-        until(lambda: [hint.is_visible() for hint in hints.all()] == [True, False, False], "a single hint")
+        until(lambda: [hint.is_visible() for hint in hints.all()] == [True, *[False] * 3], "a single hint")
+        for text in ("How many?", "Who?", "Sure?"):
+            run_cell(page, text)
+        expect(page.get_by_placeholder("a number")).to_have_value("42", timeout=READY)
+        expect(page.locator(".jp-OutputArea select")).to_have_value("kept", timeout=READY)
+        for option in ("Ben", "yes"):
+            expect(page.get_by_role("radio", name=option)).to_be_checked(timeout=READY)
+        assert "You predicted: Ben" in run_cell(page, "guess.reveal")[0].data["text/plain"]
+
+        # As after `labkit reset`, with the same kernel.
+        file.write_bytes(fresh_copy)
+        page.evaluate(f"{PANEL}.context.revert()")
+        run_cell(page, "Who?")
+        page.get_by_text("You haven't made a prediction yet").wait_for(timeout=READY)
 
 
 def wait_for_layout(page):

@@ -11,7 +11,7 @@ from conftest import opened_page
 from PIL import Image
 from playwright.sync_api import expect
 from support.browser.any_jupyter import PANEL, command, notebook_in, visit
-from support.browser.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
+from support.browser.browsing import EXPOSED, READY, keep_notebooks_as_they_are, saving_turned_on, stored
 from support.notebooks.kernels import problems
 from support.waiting import until
 
@@ -29,7 +29,7 @@ from labkit.exercises.shared.recorded_runs import recorded
 charts.timeline(recorded("06-pager"))""",
     },
     "remark": {"remark-text": "The gaps are idle time."},
-    "rehearsed": {"rehearsed": "print('this week')"},
+    "rehearsed": {"rehearsed": "from labkit import lesson\nlesson.predict('How many?', number=True)"},
     "picture": {"picture": "%%html\n<div class=lk-live style=height:450px>picture</div>"},
     "outcome": {"outcome": "%%html\n<div id=card style=height:300px>guess.reveal()</div>"},
     "recap": {"recap-text": "## Recap\n\n![still](attachment:still.png)\n\nA caption."},
@@ -64,7 +64,7 @@ def lesson():
     cells["recap-text"].attachments = {
         "still.png": {"image/png": base64.b64encode(still.getvalue()).decode()}
     }
-    return nbformat.v4.new_notebook(cells=list(cells.values()))
+    return nbformat.v4.new_notebook(cells=list(cells.values()), metadata={"labkit_answers": {"How many?": 9}})
 
 
 @pytest.fixture(scope="module")
@@ -167,6 +167,21 @@ def test_a_chart_fills_the_screen_and_is_still_there_after_a_reload(page):
     press(page, "PageUp", "4 / 12")
     press(page, "PageUp", "3 / 12")
     wait_for_chart_alone()
+
+
+def test_a_slide_has_no_earlier_answer_and_saving_does_not_interrupt_typing(page):
+    go_to(page, "rehearsed")
+    with saving_turned_on(page):
+        page.keyboard.press("Control+Enter")
+        field = page.get_by_placeholder("a number")
+        field.click()
+        for digit, number in (("4", "4"), ("2", "42")):
+            page.keyboard.type(digit)
+            page.locator(f"[data-labkit-answer='Your prediction: {number}']").wait_for(state="attached")
+            page.wait_for_function(f"!{PANEL}.model.dirty")
+    expect(field).to_be_focused()
+    assert notebook_in(page).metadata["labkit_answers"] == {"How many?": 9}
+    field.blur()
 
 
 def test_a_tagged_slide_repeats_the_chart_that_it_discusses(page):

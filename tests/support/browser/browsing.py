@@ -26,10 +26,23 @@ RUN = 240_000  # milliseconds for a lesson of half a minute
 
 
 def keep_notebooks_as_they_are(settings="settings"):
-    """JupyterLab saves what is open after two minutes; what the tests open is the checkout's own."""
+    """Turn autosave off, because what the tests open is the checkout's own."""
     setting = jupyter_servers.HOME / settings / "@jupyterlab/docmanager-extension/plugin.jupyterlab-settings"
     setting.parent.mkdir(parents=True, exist_ok=True)
     setting.write_text('{"autosave": false}')
+
+
+@contextlib.contextmanager
+def saving_turned_on(page):
+    """Let the lab's extension save in this page. The setting itself would also affect other tests' servers."""
+    page.evaluate("""() => {
+        const isToggled = jupyterapp.commands.isToggled.bind(jupyterapp.commands);
+        jupyterapp.commands.isToggled = (id, args) => id === "docmanager:toggle-autosave" || isToggled(id, args);
+    }""")
+    try:
+        yield
+    finally:
+        page.evaluate("delete jupyterapp.commands.isToggled")
 
 
 def open_notebook(page, url, path):

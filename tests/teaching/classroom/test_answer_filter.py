@@ -16,6 +16,7 @@ from labkit import lesson
 from labkit.exercises import on_call
 from labkit.lab import open_labs
 from labkit.lesson import predictions, votes
+from labkit.lesson.given_answers import GivenAnswers
 from labkit.setup.course_folder import COURSE_VARIABLE, NOTEBOOKS, notebooks_in
 from labkit.teaching.classroom import dashboard
 from labkit.teaching.classroom.answer_filter import OTHER_OUTCOME, AnswerFilter
@@ -82,7 +83,7 @@ def room(monkeypatch, tmp_path):
     monkeypatch.setenv(votes.CLASS, "amqp://class")
     monkeypatch.setattr(votes, "_outbox", lambda _: SimpleNamespace(put=put))
     monkeypatch.setattr(open_labs, "_open", {})
-    monkeypatch.setattr(predictions, "_open", {})
+    monkeypatch.setattr(predictions, "answers", GivenAnswers())
     monkeypatch.setattr("labkit.lesson.asking.in_notebook", lambda: True)
     monkeypatch.setattr("labkit.lesson.asking.show_widget", lambda *_, **options: None)
     return room

@@ -18,6 +18,11 @@ export function isLecture(model) {
   return model.getMetadata("labkit")?.lecture === true;
 }
 
+/** Return true while a notebook is shown as slides. */
+export function isPresenting() {
+  return document.body.dataset.jpDeckMode === "presenting";
+}
+
 /** Return the notebook in the current tab if it's a lesson, or else null. */
 export function currentLesson(app) {
   const panel = app.shell.currentWidget;

@@ -1,4 +1,5 @@
 // What the lab adds to JupyterLab and Notebook 7. In a Jupyter that the lab didn't start, it only affects lessons.
+import { addGivenAnswers } from "./given_answers.js";
 import { addHeadingLinks } from "./heading_links.js";
 import { addKernelSetup, addLessonTerminals, startedByLab } from "./lessons.js";
 import { addNarrowScreens } from "./narrow_screens.js";
@@ -31,6 +32,7 @@ export default {
   activate(app) {
     addSavedWidgets(app); // before JupyterLab reopens any notebook
     addSaving(app);
+    addGivenAnswers(app);
     addSubshells(app);
     if (startedByLab) ignoreOutdatedSetting(app.serviceManager);
     app.restored.then(() => {

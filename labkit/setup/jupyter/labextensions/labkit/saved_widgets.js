@@ -1,4 +1,5 @@
 // A widget only exists in the kernel that created it. Without that kernel, show the HTML that was saved with it.
+import { keepGivenAnswer } from "./given_answers.js";
 import { isLesson, onKernelRestart } from "./lessons.js";
 
 const VIEW = "application/vnd.jupyter.widget-view+json";
@@ -25,8 +26,9 @@ async function showSaved(node, output, htmlRenderer) {
   saved.appendChild(paragraph(HINT, "font-style: italic")).className = HINT_CLASS;
 }
 
-/** Copy the answer that a live question reports (see labkit/lesson/asking.py) into its output, which gets saved. */
-function keepAnswer(node, output) {
+/** Copy the answer that a live question reports (see labkit/lesson/given_answers.py) into its output, which gets saved. */
+function keepAnswer(node, output, model) {
+  keepGivenAnswer(node, model);
   const answer = node.querySelector("[data-labkit-answer]")?.dataset.labkitAnswer;
   if (answer !== undefined && answer !== (output.metadata[ANSWER] ?? "")) {
     output.setData({ metadata: { ...output.metadata, [ANSWER]: answer } });
@@ -52,9 +54,9 @@ function addFallback(renderer, createRenderer, savedIds, { model, sessionContext
       for (const view of [...renderer.widgets]) view.parent = null;
       fallBack();
     });
-    const changes = new MutationObserver(() => keepAnswer(renderer.node, output));
+    const changes = new MutationObserver(() => keepAnswer(renderer.node, output, model));
     changes.observe(renderer.node, { childList: true, subtree: true });
-    keepAnswer(renderer.node, output);
+    keepAnswer(renderer.node, output, model);
   };
   return renderer;
 }

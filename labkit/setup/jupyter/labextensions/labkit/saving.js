@@ -1,5 +1,5 @@
 // Save a lesson a moment after every edit, run and answer. JupyterLab's own autosave would wait two minutes.
-import { isLesson } from "./lessons.js";
+import { isLesson, isPresenting } from "./lessons.js";
 
 const DELAY = 1000; // milliseconds from a change to its save, and at least that long from one save to the next
 const INPUT_EVENTS = ["keydown", "pointerdown", "input"];
@@ -30,6 +30,16 @@ function queueSaves(context) {
     previous = saving.catch(() => {});
     return saving;
   };
+}
+
+/** jupyterlab-slideshow focuses the cell whenever the notebook becomes saved or unsaved. Let the user keep typing. */
+function keepFocusOnSlides({ content }, model) {
+  model.stateChanged.connect(() => {
+    const node = content.activeCell?.node;
+    if (!isPresenting() || !node?.contains(document.activeElement)) return;
+    node.focus = () => {};
+    queueMicrotask(() => delete node.focus);
+  });
 }
 
 class Saver {
@@ -104,7 +114,8 @@ class Saver {
 
 export function addSaving(app) {
   app.docRegistry.addWidgetExtension("Notebook", {
-    createNew(_, context) {
+    createNew(panel, context) {
+      keepFocusOnSlides(panel, context.model);
       context.ready.then(() => {
         if (!savers.has(context)) savers.set(context, new Saver(app, context));
       });
