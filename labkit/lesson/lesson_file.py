@@ -9,7 +9,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from labkit.base.log import logger
+from labkit.base.log import ignoring
 from labkit.errors import UsageError
 from labkit.lab import open_labs
 from labkit.lesson.cell_names import names_in
@@ -146,11 +146,11 @@ def _read_all(paths: list[Path]) -> list[LessonFile]:
 
 def _read(path: Path) -> LessonFile | None:
     """Return the lesson in this file; None if it is no lesson, or cannot be read."""
-    try:
-        return _parse(path, path.stat().st_mtime_ns)
-    except (UsageError, OSError, ValueError, KeyError, TypeError, AttributeError):
-        logger.debug("Could not read the lesson's notebook", exc_info=True)
-        return None
+    # Jupyter empties the file to save it, and keeps a copy until it's done. Once that copy is gone, the file is whole.
+    for version in (path, path.with_name(f".~{path.name}"), path):
+        with ignoring(UsageError, OSError, ValueError, KeyError, TypeError, AttributeError):
+            return _parse(version, version.stat().st_mtime_ns)
+    return None
 
 
 @lru_cache(maxsize=256)
