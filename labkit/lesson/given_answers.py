@@ -32,13 +32,16 @@ class GivenAnswers:
             self._load_id = sent["load_id"]
         return self._by_question.get(question)
 
-    def keep(self, question: str, answer: object, text: str) -> str:
-        """Remember an answer, or forget it if it's None. Return invisible HTML to put into the question's widget.
+    def remember(self, question: str, answer: object) -> None:
+        """Remember an answer, or that there is none."""
+        self._by_question[question] = answer
+
+    def markup(self, question: str, text: str) -> str:
+        """Return the invisible HTML from which JupyterLab saves the answer. It belongs in the question's widget.
 
         A reopened notebook shows ``text`` in place of the widget.
         """
-        self._by_question[question] = answer
-        given = html.escape(json.dumps([question, answer]))
+        given = html.escape(json.dumps([question, self._by_question.get(question)], default=str))
         return f'<span data-labkit-answer="{html.escape(text)}" data-labkit-given="{given}"></span>'
 
 

@@ -176,20 +176,19 @@ class PageQuestion:
         )
         button = ipywidgets.Button(description="Check")
         result = feedback_area()
-        # The broker's numbers change, so only an answer that was right is kept, and it isn't checked again.
-        right_answer = answers.recall(self.question)
 
         def show_feedback(typed: str, style: str, message: str) -> None:
-            nonlocal right_answer
             if style == "right":
-                right_answer = typed
-            saved = answers.keep(self.question, right_answer, f"Your answer: {typed}\n{message}")
+                answers.remember(self.question, typed)
+            saved = answers.markup(self.question, f"Your answer: {typed}\n{message}")
             result.value = card(style, "", html_lines(message)) + saved
 
         def check(_: object) -> None:
             if entry.value.strip():
                 show_feedback(entry.value, *self._judged(entry.value))
 
+        # The broker's numbers change, so only an answer that was right is kept, and it isn't checked again.
+        right_answer = answers.recall(self.question)
         if right_answer is not None:
             show_feedback(right_answer, *self._praise())
         button.on_click(check)

@@ -31,17 +31,26 @@ class Prediction:
     Attributes:
         question: The text of the question.
         options: The answers to choose from. Empty for a number or a grid.
-        answer: What the learner predicted, or None if they haven't answered yet.
     """
 
     def __init__(self, question: str, options: Sequence[str] = ()) -> None:
         self.question, self.options = question, options
-        self.answer: Any = None  # code may set it, too
+        self._answer: Any = None
         self._entries: list[Any] = []  # the widgets for the answer
         self._own_why = ""
         self._outcomes: Mapping[str, str] = {}
         # The teacher's labels that were matched to the lab's by their order
         self._by_position: dict[str, str] = {}
+
+    @property
+    def answer(self) -> Any:
+        """What the learner predicted, or None if they haven't answered yet. Code can set it, too."""
+        return self._answer
+
+    @answer.setter
+    def answer(self, answer: Any) -> None:
+        self._answer = answer
+        answers.remember(self._key(), self._stored())
 
     def reveal(
         self,
@@ -227,7 +236,7 @@ class Prediction:
 
     def _keep_and_show(self, status: str, *, complete: bool = True) -> None:
         text = None if self.answer is None else self._as_text(self.answer)
-        saved = answers.keep(self._key(), self._stored(), f"Your prediction: {text}" if text else "")
+        saved = answers.markup(self._key(), f"Your prediction: {text}" if text else "")
         self._note.show_answer(text, saved, status, complete=complete)
 
     def _vote(self, **choices: list[str]) -> None:

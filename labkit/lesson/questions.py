@@ -76,8 +76,9 @@ class Question:
         result = feedback_area()
 
         def chosen(answer: str) -> None:
+            answers.remember(self.text, answer)
             right, message = self.judge(answer)
-            saved = answers.keep(self.text, answer, f"Your answer: {answer}\n{message}")
+            saved = answers.markup(self.text, f"Your answer: {answer}\n{message}")
             result.value = card("right" if right else "wrong", "", html_lines(message)) + saved
 
         buttons = radio_buttons(self.options, chosen, answers.recall(self.text))

@@ -7,6 +7,7 @@ import pytest
 
 from labkit import lesson
 from labkit.errors import UsageError
+from labkit.lesson.given_answers import GivenAnswers
 
 OPTIONS, NUMBER = {"options": ["Ada", "Ben"]}, {"number": True, "within": 0.1, "unit": "tasks"}
 GRID = {"grid": (["durable", "not"], ["message"])}
@@ -88,6 +89,7 @@ class FakeNotebook:
 
 @pytest.fixture
 def notebook(monkeypatch):
+    monkeypatch.setattr("labkit.lesson.predictions.answers", GivenAnswers())
     return FakeNotebook(monkeypatch)
 
 
@@ -102,7 +104,7 @@ def test_a_radio_button_sets_the_answer(notebook):
     assert "Ben" in prediction._note.widget.value and "Shift+Enter" not in prediction._note.widget.value
 
 
-def test_a_question_that_is_run_again_keeps_its_answer_until_the_outcome(notebook):
+def test_a_question_that_is_run_again_keeps_its_answer_unless_it_has_other_options(notebook):
     """A click on an answer selects the question's cell, and Shift+Enter then runs that cell."""
 
     def ask():
@@ -120,7 +122,8 @@ def test_a_question_that_is_run_again_keeps_its_answer_until_the_outcome(noteboo
     assert again[0]._entries[0].value == "that" and again[1]._entries[0].value == "3"
     assert [menu.value for menu in again[2]._entries] == ["there", "?"]
     again[0].reveal("this")
-    assert ask()[0].answer is None
+    assert lesson.predict("Which one?", options=["that", "another"]).answer is None
+    assert ask()[0].answer == "that"
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from support.waiting import until
 from labkit import lesson, management
 from labkit.brokers import connect
 from labkit.lesson import votes
+from labkit.lesson.given_answers import GivenAnswers
 from labkit.teaching.classroom import accounts, listener
 from labkit.teaching.classroom.dashboard import Dashboard
 from labkit.teaching.classroom.listener import VoteListener
@@ -286,6 +287,7 @@ def test_a_learner_is_asked_to_wait_and_is_told_when_a_new_answer_no_longer_coun
     def answer(option):
         prediction._entries[0].value = option
 
+    monkeypatch.setattr("labkit.lesson.predictions.answers", GivenAnswers())
     monkeypatch.setattr("labkit.lesson.asking.in_notebook", lambda: True)
     monkeypatch.setattr("labkit.lesson.asking.show_widget", lambda *_, **options: None)
     with contextlib.closing(Dashboard(classroom.url(TEACHER))) as dashboard:

@@ -9,6 +9,7 @@ import pytest
 
 from labkit import lesson
 from labkit.lesson import votes
+from labkit.lesson.given_answers import GivenAnswers
 from labkit.teaching.classroom import dashboard, dashboard_markup, hub
 from labkit.teaching.classroom.login_slips import write_slips
 from labkit.teaching.classroom.results import Results
@@ -236,6 +237,7 @@ def test_the_answers_to_a_table_are_counted_cell_by_cell(page, monkeypatch):
         return re.findall(r"<td[^>]*>([^<]*)</td>", page.state()["html"])
 
     monkeypatch.setattr(votes, "send", forward)
+    monkeypatch.setattr("labkit.lesson.predictions.answers", GivenAnswers())
     monkeypatch.setattr("labkit.lesson.asking.in_notebook", lambda: True)
     monkeypatch.setattr("labkit.lesson.asking.show_widget", lambda *_, **options: None)
     column = "a long name " * 15
