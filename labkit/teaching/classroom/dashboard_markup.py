@@ -94,7 +94,9 @@ def progress(tally: Tally) -> str:
     """Return how many learners are in each lesson, and the results of the latest exercises, without names."""
     lessons = sorted(Counter(tally.lessons.values()).items())
     where = " · ".join(f"{lesson_name(lesson)}: {plural(count, 'learner')}" for lesson, count in lessons)
-    html = f"<h1>Progress</h1><p>{escape(where) or 'Nobody has opened a lesson since the class started.'}</p>"
+    if not lessons and not tally.exercises:
+        where = "Nobody has opened a lesson yet."
+    html = f"<h1>Progress</h1><p>{escape(where)}</p>"
     rows = ""
     # Sorted, so that the rows don't change places with every result.
     for lesson, title in sorted(list(tally.exercises)[-MAX_EXERCISES:]):
