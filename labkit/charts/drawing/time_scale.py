@@ -9,7 +9,7 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
-from labkit.base.words import MAX_SECONDS_SHOWN
+from labkit.base.words import MAX_SECONDS_SHOWN, duration
 from labkit.charts.drawing.text_metrics import width_of
 from labkit.results.phrases import SIMULATED_NOTE, speed_up_note
 from labkit.results.run_facts.facts import RunFacts
@@ -17,6 +17,7 @@ from labkit.results.run_facts.facts import RunFacts
 TIME_LABEL = "Time since the first task was published"
 SHORT_TIME_LABEL = "Time since the first task"
 MAX_TICKS = 7
+MIN_LABEL_GAP = 0.15  # inches
 MINUTE = 60  # seconds
 HOUR = 60 * MINUTE
 DAY = 24 * HOUR
@@ -69,6 +70,25 @@ class TimeScale:
         while len(ticks) > 2 and list(ticks)[1] / end * width < 1.2 * max(map(width_of, ticks.values())):
             ticks = dict(list(ticks.items())[::2])
         panel.set_xticks(list(ticks), ticks.values())
+
+    def add_ticks(self, panel: Axes, times: Iterable[float], width: float) -> None:
+        """Label these real times on an axis of ``width`` inches, in place of any round ticks that are in their way."""
+        end = panel.get_xlim()[1]
+        formatter = panel.xaxis.get_major_formatter()
+        round_ticks = [(time, formatter(time, index)) for index, time in enumerate(panel.get_xticks())]
+        # "4.0 s" would look odd next to "3 s".
+        added = [
+            (time, duration(time * self.factor).replace(".0 ", " ")) for time in sorted(times, reverse=True)
+        ]
+        ticks: dict[float, str] = {}
+        for time, label in [round_ticks[0], *added, *round_ticks[1:]]:
+            gaps = (
+                abs(time - other) / end * width - (width_of(label) + width_of(other_label)) / 2
+                for other, other_label in ticks.items()
+            )
+            if min(gaps, default=math.inf) >= MIN_LABEL_GAP:
+                ticks[time] = label
+        panel.set_xticks(sorted(ticks), [ticks[time] for time in sorted(ticks)])
 
     def set_spaced_ticks(self, panel: Axes, end: float, width: float, size: float) -> None:
         """Put as many round ticks on an axis as fit within its ``width`` in inches, at this font size."""

@@ -165,6 +165,9 @@ def _draw(runs: list[ChartInput], target: Target) -> Surface:
             labels.write_notes(with_early_acks=not target.axes)
         if target.axes or target.format.figsize:
             _refit_labels(chart, run_timeline, time_scale, axis_end)
+        if target.compact and not target.axes:
+            # There is no title to say how long the runs took.
+            time_scale.add_ticks(panel, [history.end for history in histories], panel.inches[0])
         timelines.append(run_timeline)
     if isinstance(chart, Chart):
         _add_task_popups(chart, runs, timelines, time_scale)
@@ -199,7 +202,7 @@ def _titled_chart(runs: Sequence[ChartInput], target: Target, time_scale: TimeSc
         for line in reversed(_caption(histories, chart.width - 3 * PAD)):
             chart.footnote(line)
     chart.caveat(time_scale.note)
-    if target.axes or target.format.title is not None:
+    if target.axes or target.format.title is not None or (target.compact and len(runs) > 1):
         chart.footnote(_caveats(runs, with_row_notes=bool(target.axes)))
     return chart
 
@@ -236,14 +239,18 @@ def _label_panels(
         _label_outages(panel, run.history)
         heading_width = chart.width - HEADING_MARGIN - max(map(width_of, names), default=0.0)
         pad = HEADING_PAD_WITH_OUTAGE if run.history.downtimes else HEADING_PAD
-        panel.head(heading, heading_width, pad=pad)
+        if target.compact and not target.axes:
+            # A compact chart goes below somebody else's heading, which its own shouldn't compete with.
+            panel.head(heading, heading_width, pad=pad, weight="normal")
+        else:
+            panel.head(heading, heading_width, pad=pad)
 
 
 def _headings(runs: Sequence[ChartInput], target: Target) -> list[str]:
     """Return the heading of each run's panel. A single run doesn't need one."""
     if len(runs) == 1:
         return [""]
-    if target.axes:
+    if target.axes or target.compact:
         return run_names(runs)
     return with_names(runs, [timeline_text.title(run.history, brief=True) for run in runs])
 

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
+from matplotlib.text import Text
 from support.charts.chart_text import text_problems, words, written
 from support.results import simulated_runs, tapped_runs
 from support.results.generated_comparisons import SIZES, generated
@@ -70,6 +71,19 @@ def test_no_text_overlaps_in_a_compact_comparison_or_in_a_list_of_runs(seed, siz
     assert chart.get_figheight() < 25
     caption = " ".join(text.get_text() for text in chart.texts)
     assert f"{size[1]} workers" in caption and "Source" in caption
+
+
+@pytest.mark.parametrize("heavy", [6, 5.1, 0.6])
+def test_a_compact_timeline_labels_the_end_of_each_run_and_has_no_bold_text(heavy):
+    workload = [tasks.timed(seconds) for seconds in [heavy, heavy / 3] * 4]
+    runs = simulate(["round-robin", "prefetch"], workload, 2, seconds_per_dot=1.0).runs
+    chart = charts.timeline(runs, compact=True)
+    assert text_problems(chart) == []
+    ticks = numbers_in(" ".join(label.get_text() for label in chart.axes[-1].get_xticklabels()))
+    assert ticks[-1] == pytest.approx(runs[0].makespan, abs=0.06)
+    assert pytest.approx(runs[1].makespan, abs=0.06) in ticks
+    headings = [text for text in chart.findobj(Text) if text.get_text() in {run.name for run in runs}]
+    assert [heading.get_weight() for heading in headings] == ["normal", "normal"]
 
 
 def test_only_a_long_task_is_a_long_stretch_without_a_line():
