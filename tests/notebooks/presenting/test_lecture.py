@@ -1,5 +1,6 @@
 """The lecture's plan, its topics in any order, and a teacher's edits. test_slides.py presents it."""
 
+import itertools
 import re
 
 import nbformat
@@ -40,6 +41,13 @@ def test_the_speaker_notes_and_the_lesson_plan_account_for_every_slide_and_minut
             covered = last
     assert minute == 45
     assert covered == slides <= 30
+
+
+def test_each_outcomes_heading_is_marked_as_the_labs_own():
+    cells = nbformat.read(LECTURE, as_version=4).cells
+    headings = [above for above, cell in itertools.pairwise(cells) if cell.id.endswith("-outcome")]
+    assert len(headings) == 5
+    assert [cell.metadata.labkit_finding for cell in headings] == [cell.source for cell in headings]
 
 
 @pytest.mark.realtime

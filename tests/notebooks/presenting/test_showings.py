@@ -13,6 +13,7 @@ from support.browser.browsing import EXPOSED, READY, keep_notebooks_as_they_are,
 from support.waiting import until
 
 from labkit.commands.lessons import jupyter_servers, presentation
+from labkit.lesson.program_file import digest
 from labkit.setup import bootstrap, python_packages
 from labkit.teaching.classroom.voting.server import voting_server
 
@@ -75,6 +76,9 @@ def lecture(folder):
         code("import ipywidgets\nipywidgets.Button(description='Live')", metadata=slide | folded),
     ]
     metadata = {"labkit": {"lecture": True, "independent_sections": True}}
+    for cell in cells:
+        if cell.cell_type == "code":
+            cell.metadata["labkit"] = {"checksum": digest(cell.source)}
     return nbformat.v4.new_notebook(cells=cells, metadata=metadata)
 
 
@@ -98,6 +102,12 @@ class Hall:
 
     def sees(self, text):
         self.page.locator(".jp-deck-mod-onscreen").get_by_text(text).locator("visible=true").first.wait_for()
+
+    def expect_finding(self, *, is_shown):
+        """Wait until the outcome slide has its own heading, or else a neutral one."""
+        heading = self.page.locator(".jp-deck-mod-onscreen h4", has_text="Outcome")
+        expect(heading).to_be_attached(timeout=READY)
+        expect(heading).to_be_visible(visible=is_shown, timeout=READY)
 
     def kernels(self):
         """Return the process ID of the kernel for each run of the experiment."""
@@ -208,6 +218,10 @@ def test_an_edit_on_a_slide_lasts_for_its_showing_and_in_a_backup(hall):
     assert cells_in(backup)["experiment"].source == edited
     saved = hall.saved()["experiment"]
     assert (saved.source, saved.outputs) == (written, [])
+    hall.press("Space", OUTCOME_SLIDE)
+    hall.sees("your own version")
+    hall.expect_finding(is_shown=False)
+    hall.press("PageUp", EXPERIMENT_SLIDE)
 
     page.reload()
     hall.wait_for(EXPERIMENT_SLIDE, backup.name)
@@ -272,9 +286,21 @@ def test_space_carries_on_after_a_kernel_restart_and_keeps_the_votes(hall):
     hall.wait_for(QUESTION_SLIDE, "show the votes")
 
     hall.go_to_experiment()
+    hall.press("ArrowRight", OUTCOME_SLIDE, "run")
+    expect(hall.phone.get_by_role("button", name="3")).to_be_enabled(timeout=READY)
+    hall.expect_finding(is_shown=False)
+    hall.press("PageUp", EXPERIMENT_SLIDE, "run")
+
+    # An interrupted experiment has no outcome, so Space skips that slide. On the slide itself, Space goes back.
     hall.hold.touch()
     hall.press("Space", EXPERIMENT_SLIDE, "Running")
     until(hall.kernels, "the experiment to start")
+    hall.press("i", EXPERIMENT_SLIDE, "skip the results")
+    hall.press("Space", CONTROLS_SLIDE, "Esc")
+    hall.log.unlink()
+    hall.press("PageUp", OUTCOME_SLIDE, "run")
+    hall.press("Space", EXPERIMENT_SLIDE, "Running")
+    until(hall.kernels, "the experiment to start again")
     for _ in range(3):
         hall.press("Space", EXPERIMENT_SLIDE, "Running")
     hall.hold.unlink()
@@ -293,6 +319,7 @@ def test_space_carries_on_after_a_kernel_restart_and_keeps_the_votes(hall):
     hall.wait_for(EXPERIMENT_SLIDE, "next slide")
     page.keyboard.press("PageDown")
     hall.sees("What happened")
+    hall.expect_finding(is_shown=True)
     hall.result_counts(0, 1)
     expect(hall.phone.locator(".happened")).to_have_text("3", timeout=READY)
 

@@ -1,6 +1,6 @@
 // Give a chart the screen to itself, and repeat a picture or chart above its explanation. slides.css has the styles.
 import { isExecuting } from "./lessons.js";
-import { explainedPicture } from "./outcomes.js";
+import { explainedPicture, isFindingUnproven } from "./outcomes.js";
 import { SAVED_OUTPUT } from "./slide_memory.js";
 
 const REPEAT_CHART_TAG = "repeat-chart";
@@ -8,6 +8,7 @@ const REPEAT_PICTURE_TAG = "repeat-picture";
 const HIDE_CODE_TAG = "hide-code-on-slide";
 const HIDDEN_CODE = "labkit-hidden-code";
 const REPLACED = "labkit-replaced";
+const NEUTRAL_HEADING = "labkit-neutral-heading";
 const ABOVE_PICTURE = "labkit-above-picture";
 const CHART = "labkit-chart";
 const SHOWN_CHART = "labkit-shown-chart";
@@ -59,6 +60,11 @@ export function showSetup(notebook, cells) {
     cell.addClass(HIDDEN_CODE);
     cells[index - 1]?.toggleClass(REPLACED, hasOutput || isExecuting(cell) || notebook.mode === "edit");
   }
+}
+
+/** Keep the heading of a lecture's outcome slide neutral unless the result below it backs it up. */
+export function showFinding(cells) {
+  cells[0]?.toggleClass(NEUTRAL_HEADING, isFindingUnproven(cells));
 }
 
 /** Show only this chart, or, if it is null, everything else in the slide's cells. */

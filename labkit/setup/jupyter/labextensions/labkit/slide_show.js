@@ -1,9 +1,10 @@
 // A notebook while it is presented. jupyterlab-slideshow shows the slide of the active cell; this decides which it is.
 import { DEAD_WIDGET, isQuestion, neededCell, runUnseen, setUpAgain } from "./catching_up.js";
 import { brokerState, isExecuting, isLecture } from "./lessons.js";
+import { unfinishedStep } from "./outcomes.js";
 import { follow, inputOf, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
 import { fitSlides } from "./slide_fit.js";
-import { chartsOf, layOut, showSetup } from "./slide_layout.js";
+import { chartsOf, layOut, showFinding, showSetup } from "./slide_layout.js";
 import { SAVED_OUTPUT, autosave, recall, remember } from "./slide_memory.js";
 import { confirmStartOver } from "./start_over.js";
 import { Voting, hasVoting } from "./voting.js";
@@ -66,7 +67,10 @@ export class SlideShow {
     this.voting = hasVoting ? new Voting(this) : null;
     this.onChange = () => {
       this.voting?.update();
-      if (!notebook.isDisposed) showSetup(notebook, this.cells);
+      if (!notebook.isDisposed) {
+        showSetup(notebook, this.cells);
+        showFinding(this.cells);
+      }
       onChange();
     };
     this.isLecture = isLecture(notebook.model);
@@ -146,6 +150,13 @@ export class SlideShow {
     return this.charts.find((chart) => !this.seenCharts.has(chart));
   }
 
+  /** How many slides Space advances. It passes over the results of an experiment that didn't finish. */
+  get stride() {
+    const ahead = this.slides.slice(this.position + 1);
+    const lacksResult = (cells) => cells.some((cell) => this.cells.includes(unfinishedStep(this.notebook, cell)));
+    return 1 + Math.max(0, ahead.findIndex((cells) => !lacksResult(cells)));
+  }
+
   get restartButton() {
     const cell = this.cells.find((candidate) => brokerState(candidate) === "down");
     return cell?.node.querySelector(".widget-html:has([data-labkit-broker]) + button");
@@ -173,6 +184,8 @@ export class SlideShow {
       hint = this.isLecture ? "Space: run" : "Space: run the marked cell";
     } else if (this.nextChart) {
       hint = "Space: show the chart";
+    } else if (this.stride > 1) {
+      hint = "Space: skip the results · Ctrl+Enter: run again";
     } else if (this.position === this.slides.length - 1) {
       hint = "Esc: leave the slides";
     }
@@ -201,7 +214,7 @@ export class SlideShow {
     } else if (this.nextChart) {
       this.display(this.nextChart);
     } else {
-      this.move(1);
+      this.move(this.stride);
       // A slide that starts with a folded cell would be blank until that cell runs. In a lecture, text may come first.
       const first = this.isLecture ? this.cells.find(needsRun) : this.cells[0];
       if (first?.inputHidden && needsRun(first)) this.run(first);
@@ -250,6 +263,11 @@ export class SlideShow {
   /** `supplied` are the cells that have just been run for this one's sake. */
   run(cell, supplied = []) {
     if (!this.hasKernel) return;
+    const unfinished = unfinishedStep(this.notebook, cell);
+    if (unfinished && !this.cells.includes(unfinished)) {
+      this.catchUp(cell, unfinished, supplied);
+      return;
+    }
     setUpAgain(this.panel);
     this.select(cell);
     cell.node.classList.remove(SAVED_OUTPUT, DEAD_WIDGET);
