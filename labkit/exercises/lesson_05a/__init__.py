@@ -16,6 +16,7 @@ from labkit.exercises.shared.exercise import Feedback, NotAttempted, Wrong
 from labkit.exercises.shared.solution_files import solution_files
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
+from labkit.lesson.edited_programs import save_edited_program
 
 texts = Texts("lesson_05a")
 
@@ -48,6 +49,7 @@ def _files_in(answer: object) -> ProgramFiles:
 
 def own_or_solution(lab: Lab, worker: str) -> str:
     """Return the name of the learner's worker, or, while that file is empty, the path of the solution's worker."""
+    save_edited_program(worker)
     if not is_empty(Path(worker)):
         return worker
     print(f"{worker} is still empty, so this run uses the solution's worker.")

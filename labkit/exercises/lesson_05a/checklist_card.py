@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import html
 import textwrap
 from collections.abc import Iterable
 
 from labkit.base.words import plain
 from labkit.exercises.lesson_05a.checklist import ItemResult, Tick
+from labkit.exercises.shared.exercise import code_block
 from labkit.lesson.cards import Passage, with_code
 
 # By number: the notebook's file, and what to revisit there
@@ -24,7 +24,6 @@ LESSONS = {
 ON_FAILURES = "“Answer a failure” above, or "
 VERDICTS = {Tick.PASSED: "yes.", Tick.FAILED: "no.", Tick.NOT_CHECKED: "not checked."}
 COLORS = {Tick.PASSED: "#009E73", Tick.FAILED: "#D55E00", Tick.NOT_CHECKED: "#8A8A8A"}
-OUTPUT_STYLE = "font-size:.85em; margin:.2em 0; background:transparent; color:inherit; white-space:pre-wrap"
 
 
 def checklist_passage(results: Iterable[ItemResult]) -> Passage:
@@ -40,7 +39,7 @@ def _row(result: ItemResult) -> Passage:
     if result.output:
         output = plain(result.output)
         text += f"\n{textwrap.indent(output, '    ')}"
-        markup += f'<pre style="{OUTPUT_STYLE}">{html.escape(output)}</pre>'
+        markup += code_block(output)
     if result.lesson:
         advice = _advice(result.lesson)
         text += f"\n  {advice.text}"

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from labkit.base.words import called, duration, plural
 from labkit.exercises.lesson_05a.failures import Failure
-from labkit.exercises.lesson_05a.specification import QUEUE
+from labkit.exercises.lesson_05a.specification import QUEUE, RETRY_WITHIN
 from labkit.exercises.lesson_05a.stand_in_store import BEGUN
 from labkit.exercises.lesson_05a.workbench import PATIENCE, PublishedTask, Workbench
 from labkit.tap import amqp_events
@@ -18,6 +18,10 @@ MAX_DELIVERIES = 10  # of one task; more than that is a loop
 LOOP_SECONDS = 1.0  # for which a loop may run, so that the learner sees how fast it spins
 MAX_QUOTED = 100  # characters of a call's arguments
 EMPTIES_QUEUE = "The worker purges or deletes the queue, along with the tasks in it."
+KEEP_RUNNING = (
+    'Python exits at the end of the file, so end yours with a call that waits: `input("Press Enter to stop.")`, or'
+    " `channel.start_consuming()` on a `BlockingConnection`. If your worker has its own loop, keep that loop going."
+)
 
 
 def expect_saved(
@@ -56,7 +60,12 @@ def expect_retry(bench: Workbench, worker: TappedProgram, task: PublishedTask, s
 def failure_of(bench: Workbench, worker: TappedProgram, task: PublishedTask, situation: str = "") -> Failure:
     """Return the failure that says what happened to an unfinished task."""
     evidence, lesson = _fate(bench, worker, task)
-    return Failure(f"{situation} {evidence}".strip(), output=bench.complaint(worker), lesson=lesson)
+    failure = Failure(f"{situation} {evidence}".strip(), output=bench.complaint(worker), lesson=lesson)
+    if worker.exit_code == 0 and not (bench.store.calls() or worker.wire.refusal()):
+        # A worker that doesn't wait for its tasks would fail every other item in the same way.
+        failure.unusable = bench.files.worker.name
+        failure.lesson = "00"
+    return failure
 
 
 def _is_done(bench: Workbench, task: PublishedTask) -> bool:
@@ -106,7 +115,9 @@ def describe_stop(worker: TappedProgram) -> str:
         )
     if refusal:
         return f"RabbitMQ closed the worker's channel ({refusal})."
-    return "The worker exited, but it should keep running."
+    if worker.exit_code == 0:
+        return f"The worker exited normally, but it should keep running. {KEEP_RUNNING}"
+    return f"The worker crashed (exit code {worker.exit_code})."
 
 
 def describe_loop(history: TriedTask, subject: str) -> str:
@@ -126,6 +137,9 @@ def _fate(bench: Workbench, worker: TappedProgram, task: PublishedTask) -> tuple
         return describe_stop(worker), ""
     if len(history.deliveries) > MAX_DELIVERIES:
         return describe_loop(history, subject), ""
+    whereabouts = _whereabouts(worker, history, subject)
+    if whereabouts and not (is_saved or history.held):
+        return whereabouts, ""
     if history.rejected:
         return f"The worker rejected {subject} with `requeue=False`, although the task is valid.", ""
     if is_automatic(history):
@@ -151,6 +165,22 @@ def _fate(bench: Workbench, worker: TappedProgram, task: PublishedTask) -> tuple
     if waiting := bench.ready_count():
         return f"The worker stalled, with {plural(waiting, 'task')} still waiting in the queue.", ""
     return f"The worker never received {subject}, and the task is no longer in `{QUEUE}`.", ""
+
+
+def _whereabouts(worker: TappedProgram, history: TriedTask, subject: str) -> str:
+    """Return sentences on a task that the worker has sent to another queue or exchange; "" if it hasn't."""
+    queue = worker.declaration
+    if history.moved_to:
+        what = f"The worker published a copy of {subject} to `{history.moved_to}`"
+    elif history.rejected and queue and queue.dead_letter_exchange is not None:
+        what = f"The worker rejected {subject} to the queue's dead-letter exchange"
+    else:
+        return ""
+    if history.will_be_retried or (history.rejected and has_delay_queue(worker)):
+        return (
+            f"{what} for a later retry, but it didn't come back within the {RETRY_WITHIN:g} seconds allowed."
+        )
+    return f"{what} instead of finishing it, although the task is valid."
 
 
 def _stray_call(bench: Workbench) -> str:

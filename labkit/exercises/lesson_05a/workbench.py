@@ -153,7 +153,8 @@ class Workbench:
                 f"`{file}` consumes from {listed([f'`{queue}`' for queue in queues])} instead of `{QUEUE}`."
             )
         elif worker.ended:
-            evidence = f"`{file}` exited before it subscribed to the queue."
+            ending = "exited" if worker.exit_code == 0 else "crashed"
+            evidence = f"`{file}` {ending} before it subscribed to the queue."
         elif worker.wire.events:
             evidence = f"`{file}` connected to RabbitMQ, but didn't subscribe to the queue."
         else:
@@ -219,8 +220,12 @@ class Workbench:
         diagnosis = self._scripts[program].diagnose()
         if traceback and program.ended:
             return with_advice(traceback)
-        if diagnosis:
-            return f"{diagnosis.what}\n{diagnosis.do}"
+        mistake = f"{diagnosis.what}\n{diagnosis.do}" if diagnosis else ""
+        # A program keeps running after an error in one of its threads.
+        if traceback and traceback.short_name not in mistake:
+            return f"{mistake}\nThe program's last error was:\n{with_advice(traceback)}".lstrip()
+        if mistake:
+            return mistake
         if program.ended and program.output.strip():
             return program.last_lines(3)
         return ""

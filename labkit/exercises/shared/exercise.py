@@ -15,6 +15,7 @@ import textwrap
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum
+from pathlib import Path
 from typing import Any
 
 from labkit.base.checks import is_number
@@ -27,6 +28,7 @@ from labkit.exercises.shared.learner_errors import describe_error, raised_by
 from labkit.exercises.shared.starter_code import is_starter_code
 from labkit.lesson import card, folded, html_lines, votes
 from labkit.lesson.cards import ANNOUNCED, Passage
+from labkit.lesson.edited_programs import save_edited_program
 
 Function = Callable[..., object]  # that a learner wrote
 COLLECTION = re.compile(r"\w+ = ([\[{])")  # a solution that is a list or a dictionary
@@ -161,6 +163,8 @@ class Exercise:
                 raise NotAttempted
             if self._functions:
                 _expect_function(answer, self._functions)
+            if self.takes_file:
+                _save_edits(answer)
             feedback = self._checker(answer)
             expect(feedback is not False, "Take another look, or open a hint.")
             result = Graded(Mark.RIGHT, feedback if isinstance(feedback, str) else "")
@@ -226,11 +230,19 @@ class Exercise:
     def solution(self) -> None:
         """Display the solution and its explanation, collapsed."""
         title = f"Solution – {self.title}"
-        inside = _code(self.solution_code) + html_lines(self.why)
+        inside = code_block(self.solution_code) + html_lines(self.why)
         show(f"{title}\n\n{self.solution_code}\n\n{self.why}".rstrip(), folded("neutral", title, inside))
 
     def __repr__(self) -> str:
         return f"<Exercise {self.title!r}: .check(answer), .hint(1…{len(self.hints)}), .solution()>"
+
+
+def _save_edits(answer: object) -> None:
+    """Bring the file that an answer names, or each of its files, up to date with the cell that writes it."""
+    names = answer if isinstance(answer, list | tuple) else [answer]
+    for name in names:
+        if isinstance(name, str | Path):
+            save_edited_program(name)
 
 
 def _message_of(error: Wrong) -> str:
@@ -288,8 +300,10 @@ def _expect_function(answer: Any, functions: dict[str, list[str]]) -> None:
         ) from error
 
 
-def _code(text: str) -> str:
+def code_block(text: str) -> str:
+    """Return code or a traceback as HTML. In an output, JupyterLab gives ``<pre>`` the font of the text around it."""
     return (
-        '<pre style="font-size:.95em; line-height:1.4; margin:.5em 0; padding:.2em 0; background:transparent;'
-        f' color:inherit; white-space:pre-wrap">{html.escape(text)}</pre>'
+        '<pre style="font-family:var(--jp-code-font-family, monospace); font-size:.9em; line-height:1.4;'
+        " margin:.3em 0; padding:.2em 0; background:transparent; color:inherit;"
+        f' white-space:pre-wrap">{html.escape(text)}</pre>'
     )

@@ -35,6 +35,11 @@ CONSUME = 'channel.basic_consume("calculations", work)\n'
 ACK = "channel.basic_ack(method.delivery_tag)"
 RETRY = "channel.basic_reject(method.delivery_tag, requeue=True)"
 DISCARD = "channel.basic_reject(method.delivery_tag, requeue=False)"
+WAIT = 'input("Waiting for tasks. Press Enter to stop.\\n")'
+DELAY_QUEUE = (
+    'channel.queue_declare("calculations.wait", durable=True,'
+    ' arguments={"x-message-ttl": 60_000, "x-dead-letter-exchange": "amq.direct"})\n'
+)
 NO_ANSWERS = {ACK: "pass", RETRY: "pass", DISCARD: "pass"}
 
 
@@ -135,6 +140,7 @@ MISTAKES = {
     ),
     "passive for durable": ("results", {"durable=True": "True"}, "04", "`passive`"),
     "swallowed typo": ("results", {"json.loads": "jsn.loads"}, "05a", "NameError"),
+    "crash after subscribing": ("kill", {WAIT: "1 / 0"}, "03", r"(?s)crashed.*ZeroDivisionError"),
     "no prefetch": ("fair", {QOS: ""}, "05", "4 tasks waited.*no prefetch limit"),
     "prefetch too late": (
         "fair",
@@ -171,6 +177,16 @@ MISTAKES = {
         "03b",
         r'(?s)"start": 1}`.* 4 tasks waiting.*KeyError',
     ),
+    "a thread dies": (
+        "malformed",
+        {
+            "except Exception": "except ValueError",
+            CONSUME: "import threading\n"
+            + CONSUME.replace("work", "lambda *task: threading.Thread(target=work, args=task).start()"),
+        },
+        "03b",
+        r"(?s)never acknowledged.*line \d+, in calculate.*KeyError",
+    ),
     "guesses the operation": (
         "malformed",
         {'raise ValueError("unknown operation")': "return 0"},
@@ -186,6 +202,12 @@ MISTAKES = {
         "already deleted the task",
     ),
     "long pause": ("retry", {RETRY: f"__import__('time').sleep(10); {RETRY}"}, "03b", r"After 6\.5 s"),
+    "long delay queue": (
+        "retry",
+        {QOS: DELAY_QUEUE + QOS, RETRY: f'channel.basic_publish("", "calculations.wait", body); {ACK}'},
+        "03b",
+        r"`calculations\.wait`.* 5 seconds",
+    ),
     "transient copy": (
         "retry",
         {RETRY: f'channel.basic_publish("", "calculations", body); {ACK}'},
@@ -252,6 +274,12 @@ def test_a_worker_that_cannot_start_fails_once_with_its_error(remote_lab):
     assert items_with(Tick.FAILED, results) == {"results"}
     assert items_with(Tick.PASSED, results) == {"restart"}
     assert f'File "{WORKER}", line 13' in results["results"].output
+
+
+def test_a_worker_that_reaches_the_end_of_its_file_is_told_once_how_to_keep_running(remote_lab):
+    results = run_checklist(remote_lab, changed({WAIT: ""}), ["fair", "kill"])
+    assert items_with(Tick.NOT_CHECKED, results) == {"kill"}
+    assert re.search(r"exited normally.*`input\(", results["fair"].evidence)
 
 
 def test_an_outage_during_a_trial_is_not_blamed_on_the_programs(remote_lab, monkeypatch):

@@ -10,17 +10,25 @@ import pytest
 from conftest import opened_page
 from PIL import Image
 from playwright.sync_api import expect
-from support.browser.any_jupyter import PANEL, command, notebook_in, visit
+from support.browser.any_jupyter import PANEL, command, notebook_in, run_cell, visit
 from support.browser.browsing import EXPOSED, READY, keep_notebooks_as_they_are, stored
 from support.notebooks.kernels import problems
 from support.waiting import until
 
 from labkit.commands.lessons import jupyter_servers, presentation
+from labkit.setup import bootstrap
 
 pytestmark = pytest.mark.timeout(600)
 
 SLIDES = {
-    "title": {"title-text": "# Title"},
+    "title": {
+        "title-text": "# Title",
+        "imports": "from pathlib import Path\nfrom labkit.exercises import Exercise",
+        "answer": "%%keep as answer.py\nfirst",
+        "check": """exercise = Exercise("", lambda name: Path(name).read_text(), hints=[], solution="", takes_file=True)
+exercise.solution()
+exercise.check("answer.py")""",
+    },
     "program": {"program": "a = 1  # new\nb = 2  # new and old\n# --- new ---\n# --- end of new ---\nc = 3"},
     "chart": {
         "chart-text": "Look for the gaps.",
@@ -131,6 +139,25 @@ def emulate(page):
     session = page.context.new_cdp_session(page)
     yield emulate
     emulate(1280, 720, 1)
+
+
+def test_a_check_grades_a_cell_that_was_edited_but_not_run(page):
+    def expect_graded(text):
+        run_cell(page, "exercise.check")
+        expect(page.locator(".lk-card").last).to_contain_text(text, timeout=READY)
+
+    run_cell(page, "import Exercise")
+    run_cell(page, "%%keep")
+    expect_graded("first")
+    expect(page.locator(".lk-card pre")).to_have_css("font-family", re.compile("monospace"))
+    answer = f"{PANEL}.content.widgets.find((cell) => cell.model.id === 'answer').model.sharedModel"
+    page.evaluate(f"{answer}.setSource({answer}.getSource().replace('first', 'second'))")
+    expect_graded("second")
+    # An edit to the file itself still counts while the cell stays as it is.
+    notebook = bootstrap.ROOT / page.evaluate(f"{PANEL}.context.path")
+    notebook.with_name("answer.py").write_text("third", "utf-8")
+    expect_graded("third")
+    page.evaluate(f"{answer}.setSource({answer}.getSource().replace('second', 'first'))")
 
 
 def test_new_lines_are_highlighted(page):
