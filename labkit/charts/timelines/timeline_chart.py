@@ -149,6 +149,7 @@ def _draw(runs: list[ChartInput], target: Target) -> Surface:
     panels = _add_panels(chart, layout, axis_end)
     _label_panels(chart, panels, runs, layout, target)
     _label_time_axes(panels, time_scale, axis_end, target)
+    _label_ends(panels, histories, time_scale, chart.width - NAME_WIDTH, target)
     if dense and not target.compact:
         chart.footnote(density_note(histories, axis_end))
     chart.key(_key(histories, bars, layout, target))
@@ -165,9 +166,7 @@ def _draw(runs: list[ChartInput], target: Target) -> Surface:
             labels.write_notes(with_early_acks=not target.axes)
         if target.axes or target.format.figsize:
             _refit_labels(chart, run_timeline, time_scale, axis_end)
-        if target.compact and not target.axes:
-            # There is no title to say how long the runs took.
-            time_scale.add_ticks(panel, [history.end for history in histories], panel.inches[0])
+            _label_ends([panel], histories, time_scale, panel.inches[0], target)
         timelines.append(run_timeline)
     if isinstance(chart, Chart):
         _add_task_popups(chart, runs, timelines, time_scale)
@@ -297,6 +296,19 @@ def _label_time_axes(panels: Sequence[Panel], time_scale: TimeScale, axis_end: f
             panel.foot(SHORT_TIME_LABEL)
     else:
         panels[-1].foot(TIME_LABEL)
+
+
+def _label_ends(
+    panels: Sequence[Panel],
+    histories: Sequence[RunHistory],
+    time_scale: TimeScale,
+    width: float,
+    target: Target,
+) -> None:
+    """Label the time at which each run ends if the chart is compact, because no title says how long they took."""
+    if target.compact and not target.axes:
+        for panel in panels:
+            time_scale.add_ticks(panel, [history.end for history in histories], width)
 
 
 def _key(
