@@ -149,6 +149,7 @@ def _draw(runs: list[ChartInput], target: Target) -> Surface:
     panels = _add_panels(chart, layout, axis_end)
     _label_panels(chart, panels, runs, layout, target)
     _label_time_axes(panels, time_scale, axis_end, target)
+    _label_ends(panels, histories, time_scale, chart.width - NAME_WIDTH, target)
     if dense and not target.compact:
         chart.footnote(density_note(histories, axis_end))
     chart.key(_key(histories, bars, layout, target))
@@ -165,6 +166,7 @@ def _draw(runs: list[ChartInput], target: Target) -> Surface:
             labels.write_notes(with_early_acks=not target.axes)
         if target.axes or target.format.figsize:
             _refit_labels(chart, run_timeline, time_scale, axis_end)
+            _label_ends([panel], histories, time_scale, panel.inches[0], target)
         timelines.append(run_timeline)
     if isinstance(chart, Chart):
         _add_task_popups(chart, runs, timelines, time_scale)
@@ -199,7 +201,7 @@ def _titled_chart(runs: Sequence[ChartInput], target: Target, time_scale: TimeSc
         for line in reversed(_caption(histories, chart.width - 3 * PAD)):
             chart.footnote(line)
     chart.caveat(time_scale.note)
-    if target.axes or target.format.title is not None:
+    if target.axes or target.format.title is not None or (target.compact and len(runs) > 1):
         chart.footnote(_caveats(runs, with_row_notes=bool(target.axes)))
     return chart
 
@@ -236,14 +238,18 @@ def _label_panels(
         _label_outages(panel, run.history)
         heading_width = chart.width - HEADING_MARGIN - max(map(width_of, names), default=0.0)
         pad = HEADING_PAD_WITH_OUTAGE if run.history.downtimes else HEADING_PAD
-        panel.head(heading, heading_width, pad=pad)
+        if target.compact and not target.axes:
+            # A compact chart goes below somebody else's heading, which its own shouldn't compete with.
+            panel.head(heading, heading_width, pad=pad, weight="normal")
+        else:
+            panel.head(heading, heading_width, pad=pad)
 
 
 def _headings(runs: Sequence[ChartInput], target: Target) -> list[str]:
     """Return the heading of each run's panel. A single run doesn't need one."""
     if len(runs) == 1:
         return [""]
-    if target.axes:
+    if target.axes or target.compact:
         return run_names(runs)
     return with_names(runs, [timeline_text.title(run.history, brief=True) for run in runs])
 
@@ -290,6 +296,19 @@ def _label_time_axes(panels: Sequence[Panel], time_scale: TimeScale, axis_end: f
             panel.foot(SHORT_TIME_LABEL)
     else:
         panels[-1].foot(TIME_LABEL)
+
+
+def _label_ends(
+    panels: Sequence[Panel],
+    histories: Sequence[RunHistory],
+    time_scale: TimeScale,
+    width: float,
+    target: Target,
+) -> None:
+    """Label the time at which each run ends if the chart is compact, because no title says how long they took."""
+    if target.compact and not target.axes:
+        for panel in panels:
+            time_scale.add_ticks(panel, [history.end for history in histories], width)
 
 
 def _key(
