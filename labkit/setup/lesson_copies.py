@@ -226,6 +226,7 @@ class Copies:
         """Return a notebook as learners get it: ready for any Jupyter, and without links to omitted lessons."""
         notebook = read_notebook(path)
         _remove_outputs(notebook)
+        notebook["metadata"].pop("labkit_answers", None)  # the teacher's; see labkit/lesson/given_answers.py
         if (notebook["metadata"].get("kernelspec") or {}).get("name") != KERNEL["name"]:
             notebook["metadata"]["kernelspec"] = KERNEL
         omitted = omitted_lessons(notebooks_in(self._originals))

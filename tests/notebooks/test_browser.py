@@ -500,7 +500,10 @@ ANSWERED = [
     'guess.reveal("Ben")',
     "import time",
 ]
-LONG_EXPERIMENT = "import time; print('under' + 'way'); time.sleep(3600)"
+LONG_EXPERIMENT = """import time
+from labkit.base.progress import waiting
+with waiting("under" + "way"):
+    time.sleep(3600)"""
 EDIT_LAST_CELL = f"(source) => {PANEL}.content.widgets.at(-1).model.sharedModel.setSource(source)"
 OVERLAPPING_SAVES = f"""async () => {{
     const {{context}} = {PANEL};
@@ -543,6 +546,10 @@ def test_answers_and_a_running_cell_are_saved_unasked_and_outlive_the_kernel(pag
         open_notebook(page, jupyterlab, path)
         question = page.locator(".jp-OutputArea-output", has_text="Predict: How many?")
         question.get_by_text("Your prediction: 42", exact=True).wait_for(timeout=READY)
+        page.get_by_text("still running when the notebook was saved").wait_for(
+            state="attached", timeout=READY
+        )
+        assert not page.locator(".jp-OutputArea progress").count()
         hints = page.get_by_text("controls aren't saved")
         until(lambda: [hint.is_visible() for hint in hints.all()] == [True, *[False] * 3], "a single hint")
         for text in ("How many?", "Who?", "Sure?"):

@@ -70,6 +70,7 @@ def test_reset_gives_the_courses_version_and_keeps_the_learners(course, mine):
 def test_learners_get_neither_the_teachers_outputs_nor_what_the_lessons_left_behind(course, mine, capsys):
     notebook = nbformat.read(course / LESSON, as_version=4)
     notebook.cells[1].outputs = [nbformat.v4.new_output("stream", text="the spoiler")]
+    notebook.metadata["labkit_answers"] = {"Who?": "the spoiler"}
     nbformat.write(notebook, course / LESSON)
     (course / "backups").mkdir()
     for name in ("worker.py", "backups/worker-1.py", ".env", "helper.py"):

@@ -1,10 +1,11 @@
 // What the lab adds to JupyterLab and Notebook 7. In a Jupyter that the lab didn't start, it only affects lessons.
-import { addGivenAnswers } from "./given_answers.js";
+import { addCellRequests } from "./cell_requests.js";
 import { addHeadingLinks } from "./heading_links.js";
 import { addKernelSetup, addLessonTerminals, startedByLab } from "./lessons.js";
 import { addNarrowScreens } from "./narrow_screens.js";
 import { addNewLines } from "./new_lines.js";
 import { addPresenting } from "./presenting.js";
+import { addSavedProgress } from "./saved_progress.js";
 import { addSavedWidgets } from "./saved_widgets.js";
 import { addSaving } from "./saving.js";
 import { ignoreOutdatedSetting } from "./slides_setting.js";
@@ -31,8 +32,9 @@ export default {
   autoStart: true,
   activate(app) {
     addSavedWidgets(app); // before JupyterLab reopens any notebook
+    addSavedProgress(app);
     addSaving(app);
-    addGivenAnswers(app);
+    addCellRequests(app);
     addSubshells(app);
     if (startedByLab) ignoreOutdatedSetting(app.serviceManager);
     app.restored.then(() => {

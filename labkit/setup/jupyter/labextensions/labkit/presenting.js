@@ -1,6 +1,6 @@
 // The keys, the mouse and the bottom bar of a presentation. No key changes the notebook unless the presenter edits.
 import { catchUpAfterRestarts } from "./catching_up.js";
-import { currentLesson } from "./lessons.js";
+import { currentLesson, isPresenting } from "./lessons.js";
 import { follow, inputOf } from "./scrolling.js";
 import { slideEditsOf } from "./slide_edits.js";
 import { markSavedOutputs, resumeAfterReloads } from "./slide_memory.js";
@@ -131,7 +131,7 @@ export function addPresenting(app) {
       slideEditsOf(app, panel);
       catchUpAfterRestarts(panel);
     }
-    const notebook = document.body.dataset.jpDeckMode === "presenting" ? currentLesson(app) : null;
+    const notebook = isPresenting() ? currentLesson(app) : null;
     if (notebook === (show?.notebook ?? null)) return;
     const previous = show?.notebook;
     show?.close();

@@ -72,12 +72,3 @@ export async function markSavedOutputs(panel) {
     remember(panel, { freshOutputs: cells.map((cell) => cell.model.id) });
   });
 }
-
-let saving = Promise.resolve();
-
-/** Autosave now instead of minutes later, because a reload discards unsaved outputs. */
-export function autosave(commands, { context }) {
-  if (!commands.isToggled("docmanager:toggle-autosave") || !context.contentsModel?.writable) return;
-  // Overlapping saves would look like a conflict. JupyterLab reports a failure itself.
-  saving = saving.then(() => context.save()).catch(() => {});
-}

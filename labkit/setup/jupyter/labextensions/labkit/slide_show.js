@@ -5,7 +5,7 @@ import { unfinishedStep } from "./outcomes.js";
 import { follow, inputOf, outputOf, scrollerOf, stopFollowing } from "./scrolling.js";
 import { fitSlides } from "./slide_fit.js";
 import { chartsOf, layOut, showFinding, showSetup } from "./slide_layout.js";
-import { SAVED_OUTPUT, autosave, recall, remember } from "./slide_memory.js";
+import { SAVED_OUTPUT, recall, remember } from "./slide_memory.js";
 import { confirmStartOver } from "./start_over.js";
 import { Voting, hasVoting } from "./voting.js";
 
@@ -280,7 +280,6 @@ export class SlideShow {
       } else if (!this.isEditing && this.cells.includes(cell)) {
         this.showResult(cell);
       }
-      autosave(this.commands, this.panel);
       this.onChange();
     });
     this.onChange();
@@ -323,7 +322,6 @@ export class SlideShow {
     this.voting?.startOver();
     await restart;
     clear(); // a cell that was running may have added to its output
-    autosave(this.commands, this.panel);
     this.onChange();
   }
 
@@ -351,10 +349,6 @@ export class SlideShow {
     this.isEditing = true;
     this.notebook.mode = "edit";
     cell.editor.focus();
-    // jupyterlab-slideshow focuses the cell when the notebook is saved or first changed, which would end the editing.
-    cell.node.focus = (options) => {
-      if (this.isClosed || !this.isEditing) HTMLElement.prototype.focus.call(cell.node, options);
-    };
   }
 
   select(cell) {

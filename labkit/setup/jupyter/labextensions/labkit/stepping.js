@@ -1,6 +1,5 @@
 // Work through a lesson with Shift+Enter: show what each cell produces, and move on after an answer.
 import { announce, announceVerdicts } from "./announcements.js";
-import { sendPrograms } from "./edited_programs.js";
 import { brokerState, currentLesson } from "./lessons.js";
 import { clearOutdatedOutcome, explainedPicture, upcomingFinding } from "./outcomes.js";
 import { follow, inputOf, isOnScreen, outputOf, stopFollowing } from "./scrolling.js";
@@ -63,7 +62,6 @@ export function addStepping(app) {
   const execute = app.commands.execute.bind(app.commands);
   app.commands.execute = (command, args) => {
     const notebook = currentLesson(app);
-    if (notebook) sendPrograms(notebook);
     if (!notebook?.activeCell || ![RUN, RUN_AND_ADVANCE].includes(command)) {
       if (command.startsWith("notebook:")) stopFollowing();
       return execute(command, args);
