@@ -1,7 +1,8 @@
 """Remember what the learner has answered, so that a question that is asked again still shows that answer.
 
 In JupyterLab, the answers also outlive the kernel. ``given_answers.js`` copies them from the questions' widgets into
-the notebook's metadata, and sends them along with every cell that it runs. A fresh copy of a lesson therefore has none.
+the notebook's metadata, and ``cell_requests.js`` sends them along with every cell that runs. A fresh copy of a lesson
+therefore has none.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ from labkit.ledger import Kind, Ledger
 from labkit.programs.diagnosis import ProbedScript
 from labkit.programs.probe_reports import Report
 from labkit.programs.program import Program
-from labkit.programs.tracebacks import last_traceback
+from labkit.programs.tracebacks import last_traceback, without_pika_log
 from labkit.programs.work_recorder import WorkRecorder
 
 # Seconds after subscribing in which a program hasn't waited for anything, if it got a message and if it got none
@@ -48,16 +48,13 @@ def program_notes(
         subscription = ledger.routing.subscriptions.get(name)
         if program.exit_code == 0 and not program.signaled and (note := _reason_for_exit(script)):
             by_note[note].append(name)
-        for kind in ("thread crash", "bug in pool", "error in pool"):
-            if kind in first and (traceback := last_traceback(first[kind]["traceback"])):
-                by_note[f"A thread in {{who}} raised `{traceback.short_name}`"].append(name)
-        if (report := first.get("ack despite error")) and not script.shows_work:
-            by_note[f"{{who}} sent an ack while handling `{report['name']}`"].append(name)
+        if note := _hidden_error(program, script):
+            by_note[note].append(name)
         if script.reports.unanswered and program.state == "running":
             by_note[_NEVER_ACKNOWLEDGED].append(name)
         if report := first.get("buffer full"):
             by_note[_FULL_BUFFER.replace("{size}", f"{report['size']:,}")].append(name)
-        if name in rejecting and script.is_blocking and "own rejection" not in first:
+        if name in rejecting and "consuming" in first and "own rejection" not in first:
             by_note[_REJECTED_BY_PIKA].append(name)
         if "zero prefetch" in first and subscription and not subscription.prefetch:
             by_note["{who} set `prefetch_count=0`, which means no limit"].append(name)
@@ -67,6 +64,23 @@ def program_notes(
         yield note.format(who=listed(names))
     for queue, count in work.results.copy().items():
         yield f"The queue `{queue}` also received {plural(count, 'message')} from the worker program"
+
+
+def _hidden_error(program: Program, script: ProbedScript) -> str:
+    """Return a note on an exception that neither ended the program nor is in the record of a task; or ""."""
+    reports = script.reports.first
+    for kind in ("thread crash", "bug in pool", "error in pool"):
+        if kind in reports and (traceback := last_traceback(reports[kind]["traceback"])):
+            return f"A thread in {{who}} raised `{traceback.short_name}`"
+    if "exit in thread" in reports:
+        return "`sys.exit` didn't end {who}, because pika runs the callback in another thread"
+    if script.shows_work or program.exit_code or "receiving" not in reports:
+        return ""
+    if report := reports.get("ack despite error"):
+        return f"{{who}} sent an ack while handling `{report['name']}`"
+    if traceback := last_traceback("\n".join(without_pika_log(program.output))):
+        return f"{{who}} printed a traceback of `{traceback.short_name}`"
+    return ""
 
 
 def _reason_for_exit(script: ProbedScript) -> str:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from labkit.base.log import ignoring
 from labkit.base.waiting import becomes_true
+from labkit.base.words import listed
 from labkit.clients.connection_classes import blocking_advice
 from labkit.errors import BrokenProgramError, LabError
 from labkit.ledger import Kind, Ledger
@@ -80,6 +81,7 @@ class ProgramProbes:
         self._scripts: dict[Program, ProbedScript] = {}
         self._diagnosed: dict[Program, ProbedScript] = {}  # those whose mistakes are pointed out
         self._progress: object = None
+        self._silent: set[Program] = set()  # those that the lab no longer waits for
         self._states: dict[Program, tuple[object, float]] = {}  # with the time of the last change
 
     def start(
@@ -124,31 +126,45 @@ class ProgramProbes:
         return program in self._diagnosed and self._diagnosed[program].has_begun
 
     def is_worker(self, program: Program) -> bool:
-        """Return True if a probed program has subscribed, or was started to consume from a queue."""
+        """Return True if a probed program has subscribed or polled, or was started to consume from a queue."""
         script = self._scripts.get(program)
-        return script is not None and bool(script.queue or script.reports.queues)
+        return script is not None and bool(script.queue or script.reports.queues or script.polls)
 
     def may_be_working(self, *, tasks_remain: bool) -> bool:
         """Return True if a diagnosed worker may be about to reconnect, or be doing a task that needs no more acks.
 
         It has finished once all of its threads are waiting, or once it has been silent for a long time.
         """
+        workers = [program for program in self._diagnosed.copy() if self.is_worker(program)]
+        # Every program's clock has to run, so this doesn't stop at the first.
+        busy = [program for program in workers if self._may_be_working(program, tasks_remain)]
+        return bool(busy)
+
+    def _may_be_working(self, program: Program, tasks_remain: bool) -> bool:
+        script = self._scripts[program]
+        if program.state != "running" or not script.has_begun:
+            return False
+        reports = script.reports
+        # Some main loops never look idle, and a correct worker shouldn't have to wait for the silence.
+        can_look_idle = reports.was_idle or "subscribed" not in reports.first
         has_auto_ack = any(record.automatic for record in self._ledger.worker_records().values())
-        is_working = False
-        for program, script in self._diagnosed.copy().items():
-            if program.state != "running" or not (script.has_begun and self.is_worker(program)):
-                continue
-            # Some main loops never look idle, and a correct worker shouldn't have to wait for the silence.
-            can_look_idle = script.reports.was_idle or "subscribed" not in script.reports.first
-            if tasks_remain or (not script.shows_work and (has_auto_ack or can_look_idle)):
-                patience = IDLE_DELAY if script.reports.idle else SILENT_TIME
-                state = (len(self._ledger), program.output, script.reports.idle)
-                is_working |= self._seconds_unchanged(program, state) < patience
-        return is_working
+        if not (tasks_remain or (not script.shows_work and (has_auto_ack or can_look_idle))):
+            return False
+        seconds = self._seconds_unchanged(program, (len(self._ledger), program.output, reports.idle))
+        will_poll = script.polls and self._ledger.counts().waiting > 0
+        if reports.idle and not will_poll:
+            return seconds < IDLE_DELAY
+        # Stopping this one would lose its tasks, so only the limit for a stalled run ends the wait.
+        if has_auto_ack and can_look_idle and not script.shows_work:
+            return True
+        if seconds >= SILENT_TIME:
+            self._silent.add(program)
+        return seconds < SILENT_TIME
 
     def _seconds_unchanged(self, program: Program, state: object) -> float:
         if program not in self._states or self._states[program][0] != state:
             self._states[program] = (state, time.monotonic())
+            self._silent.discard(program)
         return time.monotonic() - self._states[program][1]
 
     def stalled_programs(self) -> dict[Program, int]:
@@ -163,7 +179,10 @@ class ProgramProbes:
     def notes(self) -> list[str]:
         """Return what an explanation of the run should say about the programs, in addition to the notices."""
         scripts = {_name(program): (program, script) for program, script in self._scripts.copy().items()}
-        return list(program_notes(scripts, self.work, self._ledger))
+        notes = list(program_notes(scripts, self.work, self._ledger))
+        if silent := sorted(map(_name, self._silent)):
+            notes.append(f"The lab stopped waiting for {listed(silent)} after {SILENT_TIME:g} s of silence")
+        return notes
 
     def polls(self, program: Program) -> bool:
         """Return True if a program is known to fetch its messages instead of subscribing."""

@@ -14,7 +14,7 @@ from labkit.ledger import Kind
 from labkit.ledger.notices import has_crashed
 
 PRELUDE = """\
-import functools, os, queue, sys, threading, time
+import functools, os, queue, sys, threading, time, traceback
 from concurrent.futures import ThreadPoolExecutor
 import pika
 
@@ -92,10 +92,10 @@ def start(lab, tmp_path, monkeypatch):
     monkeypatch.setattr("labkit.programs.work_recorder.LATE_ANSWER_TIME", FOREVER)
     lab.queue("tasks")
 
-    def start(shape, behavior):
+    def start(shape, behavior, consumers="tasks"):
         source = PRELUDE.replace("    BEHAVIOR", textwrap.indent(behavior, "    ")) + shape
         Path("worker.py").write_text(source, encoding="utf-8")
-        return lab.program("worker.py", names=["Ada"], consumers="tasks")[0]
+        return lab.program("worker.py", names=["Ada"], consumers=consumers)[0]
 
     return start
 
@@ -209,8 +209,9 @@ def test_work_that_an_auto_ack_callback_passes_to_the_main_thread_is_not_counted
     monkeypatch.setattr("labkit.programs.program_probes.SILENT_TIME", 0)
     lab.publish("tasks", tasks.equal(COUNT, cost=0))
     start(THREADED + INBOX.replace("INBOX", inbox).replace("AUTO", "True"), "time.sleep(1000)")
-    counts = lab.finish(timeout=PATIENCE).counts
-    assert (counts.handed_over, counts.done, counts.lost, logged()) == (COUNT, 0, 0, 0)
+    run = lab.finish(timeout=PATIENCE)
+    assert (run.counts.handed_over, run.counts.done, run.counts.lost, logged()) == (COUNT, 0, 0, 0)
+    assert "stopped waiting for Ada" in run.explain()
 
 
 @pytest.mark.parametrize(
@@ -228,7 +229,9 @@ def test_the_exit_status_tells_a_crash_from_an_exit_whatever_the_connection_show
 
 
 @pytest.mark.parametrize(("option", "ack", "acknowledged"), [(", auto_ack=True", "", 0), ("", "ack()", 3)])
-def test_a_run_waits_for_work_that_needs_no_more_acks(lab, start, option, ack, acknowledged):
+def test_a_run_waits_for_work_that_needs_no_more_acks(lab, start, option, ack, acknowledged, monkeypatch):
+    if option:
+        monkeypatch.setattr("labkit.programs.program_probes.SILENT_TIME", 0)
     start(SHAPES["consume"].replace('"tasks"', f'"tasks"{option}'), f"{ack}\ntime.sleep(0.3)\n{DONE}")
     lab.publish("tasks", tasks.equal(3, cost=0))
     counts = lab.finish(timeout=PATIENCE).counts
@@ -247,10 +250,42 @@ def test_a_run_waits_for_a_worker_that_is_about_to_reconnect(lab, start):
     assert (run.counts.done, run.counts.done_twice, logged()) == (2, 1, 3)
 
 
-def test_an_ack_after_an_error_is_mentioned_even_if_the_work_is_hidden(lab, start):
-    start(SHAPES["consume"], "try:\n    int(body)\nexcept ValueError:\n    ack()")
-    lab.publish("tasks", tasks.equal(1, cost=0))
-    assert "`ValueError`" in lab.finish(timeout=PATIENCE).explain()
+def test_a_run_waits_for_a_worker_that_is_between_two_polls(lab, start):
+    ada = start(SHAPES["basic_get"].replace("sleep(0.05)", "sleep(2)"), BEHAVIORS["correct"], consumers=None)
+    until(lambda: lab._experiment.programs.probes.has_begun(ada), "the first poll")
+    lab.publish("tasks", tasks.equal(2, cost=0))
+    assert (lab.finish(timeout=PATIENCE).counts.done, logged()) == (2, 2)
+
+
+@pytest.mark.parametrize(
+    ("shape", "behavior", "name"),
+    [
+        (SHAPES["consume"], "try:\n    int(body)\nexcept ValueError:\n    ack()", "`ValueError`"),
+        (
+            SHAPES["consume"],
+            "try:\n    int(body)\nexcept ValueError:\n    traceback.print_exc()\nack()",
+            "`ValueError`",
+        ),
+        (
+            THREADED + CALLBACK + 'channel.basic_consume("tasks", work)\ninput()',
+            "ack()\nsys.exit()",
+            "`sys.exit`",
+        ),
+    ],
+    ids=["caught", "printed", "exit"],
+)
+def test_an_exception_that_a_worker_survives_is_mentioned(lab, start, shape, behavior, name):
+    start(shape, behavior)
+    lab.publish("tasks", tasks.equal(2, cost=0))
+    assert name in lab.finish(timeout=PATIENCE).explain()
+
+
+def test_rejections_by_pika_are_not_blamed_on_the_program(lab, start):
+    lab.publish("tasks", tasks.equal(3, cost=0))
+    start(SHAPES["consume"], "connection.sleep(0.2)\nchannel.cancel()").wait(PATIENCE)
+    run = lab.finish(timeout=PATIENCE)
+    assert any(run.ledger.events({Kind.REQUEUED}))
+    assert "pika itself" in run.explain()
 
 
 def test_a_missing_ack_is_mentioned_while_the_worker_is_still_busy(lab, start, capsys, monkeypatch):

@@ -347,6 +347,8 @@ class Probe:
     def _report_exception(self, call: Call, function: str, error: BaseException) -> None:
         if isinstance(call.channel, pika.channel.Channel):
             self._report("aborted")  # a SelectConnection drops its socket, but the program goes on
+        elif isinstance(error, SystemExit):
+            self._report("exit in thread")
         is_outage = isinstance(error, OUTAGES)
         is_held = not call.is_answered and call.channel.is_open
         if isinstance(error, BUGS) or self._reported["aborted"] or (is_held and not is_outage):

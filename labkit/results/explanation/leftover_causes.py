@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
+from labkit.ledger.notices import has_crashed
 from labkit.ledger.worker_record import Delivery
 from labkit.results.explanation.departures import automatic_deliveries, deliveries_of, departures_of
 from labkit.results.explanation.disturbances import notable_departures
@@ -132,6 +133,7 @@ def _handed_over(facts: RunFacts) -> Iterator[HandedOver]:
     if deliveries:
         workers = receivers(facts, deliveries)
         killed = {left.worker for left in notable_departures(facts) if left.action is Action.KILL}
+        killed |= {worker for worker in workers if has_crashed(facts.ledger.notices, worker)}
         yield HandedOver(tuple(workers), len(deliveries), tuple(sorted(killed.intersection(workers))))
 
 

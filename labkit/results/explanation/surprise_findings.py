@@ -35,7 +35,7 @@ _NOTICES = {
         "`prefetch_count={detail}` had no effect for {who}, because `basic_qos` and `basic_consume` were called on"
         " different channels"
     ),
-    NoticeKind.POLLS: "{who} fetched messages with `basic_get`, to which no prefetch limit applies",
+    NoticeKind.POLLS: "{who} asked for messages with `basic_get`, to which no prefetch limit applies",
     NoticeKind.LATE_EXCEPTION: "{callback} raised `{detail}`",
     NoticeKind.LISTENER_FAILED: "The `listener` or `on_event` function of {who} raised `{detail}`",
 }

@@ -218,7 +218,7 @@ WORDS = {
         " channels"
     ),
     surprise.Noticed(NoticeKind.POLLS, ADA): (
-        "Ada fetched messages with `basic_get`, to which no prefetch limit applies"
+        "Ada asked for messages with `basic_get`, to which no prefetch limit applies"
     ),
     surprise.Noticed(NoticeKind.LATE_EXCEPTION, ADA, "exit status"): "Ada's callback raised `exit status`",
     surprise.Noticed(NoticeKind.LISTENER_FAILED, ADA, "Error: `{x}`"): (
