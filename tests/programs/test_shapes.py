@@ -119,7 +119,7 @@ def test_the_account_does_not_depend_on_the_shape(lab, start, shape, behavior, c
     acknowledged = 0 if behavior == "missing ack" else logged()
     assert row["finished"] == {"handled": logged(), "acknowledged": acknowledged}[row["word"]]
     assert Run.load(run.save("run.jsonl")).explain() == explanation
-    assert run.counts.lost == 0
+    assert (run.counts.lost, row["current"]) == (0, None) and row["status"] != "working"
     assert ("Traceback" in warnings) == (behavior == "crash")
     assert ("basic_ack(method" in warnings) == (behavior == "missing ack")
     assert (has_crashed(run.ledger.notices, "Ada") is False) == (behavior == "early exit")

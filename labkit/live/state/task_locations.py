@@ -100,7 +100,9 @@ class TaskLocations:
         just_began = bool(log.expected) and self._now - log.expected[0].delivered < FIRST_REPORT_TIMEOUT
         may_report = just_began and worker.state == "connected" and not self._final and not log.overflowed
         if not log.reports_work and not may_report:
-            slots = log.assign_slots(worker.running, size)
+            # That such a worker is processing its oldest task is an estimate, which no longer holds once a run is over.
+            is_outdated = self._final and worker.foreign
+            slots = log.assign_slots([] if is_outdated else worker.running, size)
             count = (
                 worker.done if worker.probed else log.finished_count
             )  # even if it still holds some of them

@@ -58,7 +58,7 @@ class Call:
     auto_ack: bool
     has_published: bool = False
     began: float = field(default_factory=time.perf_counter)
-    thread_count: int = field(default_factory=lambda: len(threads.started_threads()))
+    thread_count: int = field(default_factory=threading.active_count)  # including pika's
 
     @property
     def is_quick(self) -> bool:
@@ -334,10 +334,9 @@ class Probe:
         return kept_method or kept_body or ((is_held or call.auto_ack) and self._idleness.main_may_work())
 
     def _may_have_delegated(self, call: Call) -> bool:
-        """Return True if the call has left a new thread running, or was quick in a program that has helpers."""
-        return len(threads.started_threads()) > call.thread_count or (
-            call.is_quick and self._idleness.has_helpers()
-        )
+        """Return True if the program has helpers, and the call was quick or has left a new thread running."""
+        may_have_helpers = call.is_quick or threading.active_count() > call.thread_count
+        return may_have_helpers and self._idleness.has_helpers()
 
     def _lose_sight(self) -> None:
         """Leave the tasks to the tap from now on, because a callback's end may not be the end of its task."""
@@ -504,13 +503,12 @@ def _observe(owner: type, name: str, wrap: Callable[[Callable[..., Any]], Callab
     def observed(*args: Any, **kwargs: Any) -> Any:
         caller = sys._getframe(1)
         # The I/O loop calls what a program has scheduled, which may be ``partial(channel.basic_ack, tag)``.
-        is_pika = (
+        is_adapter = (
             threads.module_of(caller).startswith("pika.") and caller.f_code.co_name != "process_timeouts"
         )
-        is_adapter = is_pika and owner in CORE_CLASSES
         return (method if is_adapter else wrapped)(*args, **kwargs)
 
-    setattr(owner, name, observed)
+    setattr(owner, name, observed if owner in CORE_CLASSES else wrapped)
 
 
 def _in_one_piece(plain_print: Callable[..., None]) -> Callable[..., None]:
