@@ -110,8 +110,9 @@ class ProgramProbes:
             self._diagnosed[program] = script
         return program
 
-    def __contains__(self, program: Program) -> bool:
-        return program in self._scripts
+    def sees(self, program: Program) -> bool:
+        """Return True if a probe has seen this program at work, which it doesn't if the program uses another client."""
+        return program in self._scripts and self._scripts[program].has_begun
 
     def subscriptions(self, program: Program, queue: str) -> int:
         """Return how often a program is known to have subscribed to this queue, even if it has left since."""
@@ -331,7 +332,12 @@ class ProgramProbes:
         closures = [closure for closure in self._ledger.closures() if closure.name == _name(program)]
         reason = f"Earlier, {closures[-1].sentence}." if closures else ""
         parts = [reason, "The experiment continues without that line.", diagnosis.do]
-        self._announce(diagnosis.what, program, diagnosis._replace(do=" ".join(filter(None, parts))))
+        diagnosis = diagnosis._replace(do=" ".join(filter(None, parts)))
+        script = self._scripts[program]
+        is_traceback_shown = "crash" in script.reports.first or any(self._unplanned_outage(script))
+        self._suspicions.warn(
+            diagnosis.what, diagnosis if is_traceback_shown else with_output(program, diagnosis)
+        )
         return True
 
     def _has_unseen_messages(self, script: ProbedScript) -> bool:

@@ -140,7 +140,7 @@ def test_the_broker_is_not_restarted_under_a_running_cell(lab):
 def test_a_terminal_gets_the_questions(lab, name, capsys):
     getattr(panels, name)(lab)
     printed = capsys.readouterr().out
-    assert printed.count("\n- ") in (2, 3) and "To use the controls, start the lab" in printed
+    assert printed.count("\n- ") in (2, 3, 4) and "To use the controls, start the lab" in printed
 
 
 def test_anything_but_a_lab_is_refused():

@@ -116,7 +116,8 @@ def test_a_producer_that_misses_heartbeats_is_told_so(lab, start, capsys):
     until(lab.ledger.closures, "RabbitMQ to close the connection")
     Path("go").touch()
     producer.wait_for("published email 10")
-    assert "missed heartbeats" in capsys.readouterr().out
+    shown = capsys.readouterr().out
+    assert "missed heartbeats" in shown and shown.count("Traceback") == 1
     assert "missed heartbeats" in lab.finish().explain()
 
 

@@ -56,13 +56,15 @@ class LabObserver:
         return self.output.read(list(self._experiment.programs.launched))
 
     def _read_reports(self) -> None:
-        """Read the lines that programs without a probe have printed since the last call."""
+        """Read the lines that programs whose work no probe sees have printed since the last call."""
         seen = self._seen
         for name, program in list(self._experiment.programs.by_name.items()):
             seen.programs.add(name)
-            if program in self._experiment.programs.probes:
+            # In this order, a program can't begin its work between the two looks without being skipped.
+            output = program.output
+            if self._experiment.programs.probes.sees(program):
                 continue
-            output = PROMPT.sub("", program.output)
+            output = PROMPT.sub("", output)
             output = output[: output.rfind("\n") + 1]
             key = f"{name} {program.pid}"
             before = seen.printed.get(key, "")

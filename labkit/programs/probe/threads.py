@@ -137,6 +137,10 @@ def activity_of(frame: FrameType, *, may_loop: bool) -> Activity:
 
 def only_keeps_running(main_frame: FrameType) -> bool:
     """Return True if the main thread is waiting for something other than a task from a ``queue.Queue``."""
+    # Outside of any loop or function, a sleep can't be the work on a task.
+    line = linecache.getline(main_frame.f_code.co_filename, main_frame.f_lineno or 0)
+    if main_frame.f_back is None and line.startswith(("time.sleep(", "sleep(")):
+        return True
     reads_queue = any(module_of(caller) == "queue" for caller in stack(main_frame))
     return not reads_queue and activity_of(main_frame, may_loop=True) is not Activity.UNKNOWN
 
@@ -153,7 +157,7 @@ def full_buffer_size(frames: dict[int, FrameType]) -> int:
 
 def has_running_child() -> bool:
     """Return True if a child process may be running."""
-    if not hasattr(os, "waitid"):
+    if sys.platform == "win32" or not hasattr(os, "waitid"):
         return "multiprocessing" in sys.modules
     try:
         return os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None
