@@ -26,9 +26,8 @@ from labkit.programs.probe.threads import Activity
 from labkit.programs.probe_reports import ProbeReports, Report
 from labkit.programs.tracebacks import Traceback, last_traceback
 
-FIRST_ACK_TIME = (
-    3.0  # seconds for which a program may move on from its messages before the lab mentions the ack
-)
+# Seconds for which a program may move on from its messages before the lab mentions the ack
+FIRST_ACK_TIME = 3.0
 ACK_ADVICE = (
     "RabbitMQ keeps a message until the worker calls channel.basic_ack(method.delivery_tag), and requeues it if the"
     " worker disconnects first."

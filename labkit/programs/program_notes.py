@@ -71,7 +71,8 @@ def _hidden_error(program: Program, script: ProbedScript) -> str:
     reports = script.reports.first
     for kind in ("thread crash", "bug in pool", "error in pool"):
         if kind in reports and (traceback := last_traceback(reports[kind]["traceback"])):
-            return f"A thread in {{who}} raised `{traceback.short_name}`"
+            place = "thread" if kind == "thread crash" else "pool"
+            return f"A {place} in {{who}} raised `{traceback.short_name}`"
     if "exit in thread" in reports:
         return "`sys.exit` didn't end {who}, because pika runs the callback in another thread"
     if script.shows_work or program.exit_code or "receiving" not in reports:

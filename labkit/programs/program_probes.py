@@ -29,7 +29,9 @@ from labkit.programs.work_recorder import POLL_INTERVAL, WorkRecorder
 LEARNERS_PROGRAMS = ("worker.py", "producer.py")
 REJECTION_DELAY = 1.0  # seconds for which the workers must have rejected everything before the lab says so
 IDLE_DELAY = 0.5  # seconds until a probe has taken back its report that a program is idle
-SILENT_TIME = 10.0  # seconds
+SILENT_TIME = (
+    10.0  # seconds without output or traffic, after which a worker that never looks idle counts as finished
+)
 OUTPUT_LINES = 5
 OUTPUT_DELAY = 2.0  # seconds for which a line must look hopeless before the lab says so
 REPORT_TIMEOUT = 2.0  # seconds for a worker to get from its last print() to its ack, on a busy computer
@@ -81,7 +83,7 @@ class ProgramProbes:
         self._scripts: dict[Program, ProbedScript] = {}
         self._diagnosed: dict[Program, ProbedScript] = {}  # those whose mistakes are pointed out
         self._progress: object = None
-        self._silent: set[Program] = set()  # those that the lab no longer waits for
+        self._silent: set[Program] = set()  # at the last look, for SILENT_TIME or more
         self._states: dict[Program, tuple[object, float]] = {}  # with the time of the last change
 
     def start(
@@ -137,6 +139,7 @@ class ProgramProbes:
         It has finished once all of its threads are waiting, or once it has been silent for a long time.
         """
         workers = [program for program in self._diagnosed.copy() if self.is_worker(program)]
+        self._silent.clear()
         # Every program's clock has to run, so this doesn't stop at the first.
         busy = [program for program in workers if self._may_be_working(program, tasks_remain)]
         return bool(busy)
@@ -165,7 +168,6 @@ class ProgramProbes:
     def _seconds_unchanged(self, program: Program, state: object) -> float:
         if program not in self._states or self._states[program][0] != state:
             self._states[program] = (state, time.monotonic())
-            self._silent.discard(program)
         return time.monotonic() - self._states[program][1]
 
     def stalled_programs(self) -> dict[Program, int]:

@@ -28,9 +28,8 @@ POLL_INTERVAL = 0.01  # seconds
 AT_ONCE = 0.005  # seconds, in which a callback hasn't waited for anything
 A_WHILE = 0.09  # seconds, which is nearly the time that the lessons give a dot
 AFTERTHOUGHT = 0.25  # of the time before an ack
-LATE_ANSWER_TIME = (
-    10.0  # seconds for a program that isn't known to be idle to answer after its callback returned
-)
+# Seconds for a program that isn't known to be idle to answer after its callback has returned
+LATE_ANSWER_TIME = 10.0
 NEXT_CALL_TIME = 0.25  # seconds in which pika calls the callback again if it has another message
 
 

@@ -154,6 +154,20 @@ for method, properties, body in channel.consume("tasks", inactivity_timeout=1.5)
         channel.basic_ack(last, multiple=True)
         last = 0
 """
+POLLED_BATCH = """\
+last = misses = 0
+while True:
+    method, properties, body = channel.basic_get("tasks")
+    if method is not None:
+        last, misses = method.delivery_tag, 0
+        process(body, list)
+        continue
+    misses += 1
+    if last and misses == 20:
+        channel.basic_ack(last, multiple=True)
+        last = 0
+    time.sleep(0.1)
+"""
 TIMER = """\
 def work(channel, method, properties, body):
     process(body, list)
@@ -175,11 +189,15 @@ SLOW = f"time.sleep(1.5)\n{DONE}\nack()"
             SLOW.replace("time.sleep(1.5)", "end = time.time() + 1.5\nwhile time.time() < end: pass"),
         ),
         (BLOCKING + BATCH, DONE),
+        (BLOCKING + POLLED_BATCH, DONE),
         (BLOCKING + TIMER, DONE),
     ],
-    ids=["consume", "pool", "inbox", "busy loop", "batch", "timer"],
+    ids=["consume", "pool", "inbox", "busy loop", "batch", "polled batch", "timer"],
 )
-def test_a_worker_that_takes_its_time_to_acknowledge_is_waited_for(lab, start, shape, behavior, capsys):
+def test_a_worker_that_takes_its_time_to_acknowledge_is_waited_for(
+    lab, start, shape, behavior, capsys, monkeypatch
+):
+    monkeypatch.setattr("labkit.programs.diagnosis.FIRST_ACK_TIME", FOREVER)
     start(shape, behavior)
     lab.publish("tasks", tasks.equal(1, cost=0))
     counts = lab.finish(timeout=PATIENCE).counts

@@ -5,19 +5,39 @@ from __future__ import annotations
 import contextlib
 import signal
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from types import FrameType
+from typing import TYPE_CHECKING
 
 SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
+
+
+if TYPE_CHECKING:
+    Handler = Callable[[int, FrameType | None], object]
+
+
+def _handlers() -> dict[int, Handler]:
+    """Return the signals' Python handlers. Other threads get none, because only the main thread receives signals."""
+    if threading.current_thread() is not threading.main_thread():
+        return {}
+    return {number: handler for number in SIGNALS if callable(handler := signal.getsignal(number))}
+
+
+@contextlib.contextmanager
+def _replacing(handlers: dict[int, Handler], replacement: Handler) -> Iterator[None]:
+    try:
+        for number in handlers:
+            signal.signal(number, replacement)
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
 
 
 @contextlib.contextmanager
 def deferred_interrupts() -> Iterator[None]:
     """Handle Ctrl-C, SIGTERM or SIGHUP when the block ends. A second signal is handled immediately."""
-    if threading.current_thread() is not threading.main_thread():
-        yield  # Python delivers signals to the main thread only
-        return
-    handlers = {number: handler for number in SIGNALS if callable(handler := signal.getsignal(number))}
+    handlers = _handlers()
     pending: list[int] = []
 
     def defer(number: int, frame: FrameType | None) -> None:
@@ -27,12 +47,9 @@ def deferred_interrupts() -> Iterator[None]:
             pending.append(number)
 
     try:
-        for number in handlers:
-            signal.signal(number, defer)
-        yield
+        with _replacing(handlers, defer):
+            yield
     finally:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
         for number in pending:
             handlers[number](number, None)
 
@@ -40,27 +57,17 @@ def deferred_interrupts() -> Iterator[None]:
 @contextlib.contextmanager
 def single_interrupt() -> Iterator[None]:
     """Handle only the first Ctrl-C, SIGTERM or SIGHUP in this block, so that a second can't cut the cleanup short."""
-    if threading.current_thread() is not threading.main_thread():
-        yield
-        return
-    handlers = {number: handler for number in SIGNALS if callable(handler := signal.getsignal(number))}
+    handlers = _handlers()
 
     def interrupt(number: int, frame: FrameType | None) -> None:
         ignore_interrupts()
         handlers[number](number, frame)
 
-    try:
-        for number in handlers:
-            signal.signal(number, interrupt)
+    with _replacing(handlers, interrupt):
         yield
-    finally:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
 
 
 def ignore_interrupts() -> None:
     """Ignore all three signals for the rest of a ``single_interrupt`` block, also in programs that are started now."""
-    if threading.current_thread() is threading.main_thread():
-        for number in SIGNALS:
-            if callable(signal.getsignal(number)):
-                signal.signal(number, signal.SIG_IGN)
+    for number in _handlers():
+        signal.signal(number, signal.SIG_IGN)

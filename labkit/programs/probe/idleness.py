@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import threading
 import time
-from collections import Counter
 from types import FrameType
 
 from . import threads
 from .threads import Activity
 
 SETTLING_TIME = 0.5  # seconds for the main thread to get from basic_consume to the place where it waits
+BATCH_TIME = 5.0  # seconds for which a program may poll an empty queue before it acknowledges a batch
 POLL_INTERVAL = 0.005  # seconds
 
 
@@ -19,8 +19,8 @@ class Idleness:
 
     def __init__(self) -> None:
         self._last_timer = 0.0  # when it is due
-        # By thread: how often it has found each queue empty since its last message
-        self._empty_fetches: dict[int, Counter[str]] = {}
+        # By thread and queue: when it was first and last found empty since the thread's last message
+        self._empty_fetches: dict[int, dict[str, tuple[float, float]]] = {}
         self._fetching_threads: set[int] = set()
         self._main_waits = False
 
@@ -37,7 +37,10 @@ class Idleness:
         """Remember whether this thread has just got a message from ``basic_get`` or ``consume``."""
         self._fetching_threads.add(threading.get_ident())
         if is_empty:
-            self._empty_fetches.setdefault(threading.get_ident(), Counter())[queue] += 1
+            now = time.monotonic()
+            times = self._empty_fetches.setdefault(threading.get_ident(), {})
+            first, _ = times.get(queue, (now, now))
+            times[queue] = (first, now)
         else:
             self._empty_fetches.pop(threading.get_ident(), None)
 
@@ -65,8 +68,7 @@ class Idleness:
         main_thread = threading.main_thread()
         activities = set()
         for thread in (main_thread, *threads.started_threads()):
-            # After finding a queue empty for the first time, a program may still work through a batch.
-            if any(count > 1 for count in list(self._empty_fetches.get(thread.ident or 0, {}).values())):
+            if self._seconds_of_polling(thread) > (BATCH_TIME if owes_answers else 0):
                 activities.add(Activity.RECEIVING)
             elif frame := frames.get(thread.ident or 0):
                 may_loop = thread is main_thread and thread.ident not in self._fetching_threads
@@ -77,6 +79,11 @@ class Idleness:
         if Activity.UNKNOWN in activities or self._has_later_work():
             return set()
         return activities
+
+    def _seconds_of_polling(self, thread: threading.Thread) -> float:
+        """Return for how long a thread has kept finding a queue empty; 0 after the first time."""
+        times = list(self._empty_fetches.get(thread.ident or 0, {}).values())
+        return max((last - first for first, last in times), default=0.0)
 
     def _has_later_work(self) -> bool:
         return self._last_timer > time.monotonic() or threads.has_running_child()
