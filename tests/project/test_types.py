@@ -1,6 +1,6 @@
 """The package's types are right, and every name in it that notebooks and READMEs use exists: mypy reads all of them.
 
-Those of the released versions are read, too.
+Those of the latest release are read, too.
 """
 
 import re
@@ -9,9 +9,8 @@ import subprocess
 import nbformat
 import pytest
 from support.notebooks.lessons import NUMBERED
-from support.project.releases import RELEASES, ROOT, WRITES, code_cells, lessons, released
+from support.project.releases import RELEASE, ROOT, WRITES, code_cells, lessons, released
 
-from labkit.compat import renamed
 from labkit.exercises import Mark, lesson_01, lesson_02
 
 pytestmark = pytest.mark.timeout(900)  # mypy has no cache in a fresh clone, and shares the processors
@@ -59,13 +58,10 @@ def sources():
     for path in NUMBERED:
         cells = nbformat.read(path, as_version=4).cells
         found[f"today_{path.stem}"] = [each.source for each in cells if each.cell_type == "code"]
-    for commit in RELEASES:
-        for lesson in lessons(commit):
-            found[f"{commit}_{lesson}"] = code_cells(commit, lesson).values()
-        if found.get(f"{commit}_00_start_here"):
-            found[f"{commit}_readme"] = re.findall(
-                r"```python\n(.*?)```", released(commit, "README.md"), re.S
-            )
+    for lesson in lessons(RELEASE):
+        found[f"released_{lesson}"] = code_cells(RELEASE, lesson).values()
+    if lessons(RELEASE):
+        found["released_readme"] = re.findall(r"```python\n(.*?)```", released(RELEASE, "README.md"), re.S)
     return found
 
 
@@ -79,7 +75,7 @@ def errors(mypy, tmp_path_factory):
     for name, cells in sources().items():
         code = "\n\n".join(cell for cell in cells if not cell.startswith(("%%", WRITES)))
         code = re.sub(r"^[%!].*", "pass", code, flags=re.MULTILINE)
-        if code not in written:  # many notebooks are the same in several releases
+        if code not in written:  # a released notebook may be the same as today's
             written.add(code)
             (folder / f"code_{name}.py").write_text(code, encoding="utf-8")
     new_module = folder.with_name("new_module.py")
@@ -96,23 +92,14 @@ def complaints(errors):
     package = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "labkit").rglob("*.py"))
     # Without nested functions, some of which wrap pika's methods under the same name.
     ours = set(re.findall(r"^ {0,4}(?:class|def) (\w+)", package, re.MULTILINE))
-    tables = (renamed.NAMES, renamed.ATTRIBUTES, renamed.ARGUMENTS)
-    old_names = {name for table in tables for names in table.values() for name in names}
-    restored = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "labkit" / "compat").glob("*.py"))
-    old_names.update(renamed.MODULES, re.findall(r"^    def (\w+)", restored, re.MULTILINE))
-    old_names.update(module.rpartition(".")[2] for module in renamed.MODULES)
-    old_names.update(re.findall(r'"(\w+)"', "".join(re.findall(r"replaces\(.*", restored))))
     # If site-packages has labkit.py (checkout_import.py), mypy reports a missing module as one that it has skipped.
     of_a_name = r"has no attribute|Unexpected keyword argument|(?:module named|Skipping analyzing) \"labkit"
     found = {}
     for name, line in re.findall(rf"[/\\]code_(\w+)\.py:\d+: error: (.*(?:{of_a_name}).*)", errors):
         complaint = line.partition("; maybe")[0]
-        owner, missing = (re.findall(r'"([\w.]+)"', complaint) * 2)[:2]
-        if "argument" in line:
-            owner, missing = missing, owner
-        # mypy can't see the old names, which only the released versions may use.
-        is_old_name = name.startswith(tuple(RELEASES)) and missing in old_names
-        if (owner in ours or "odule" in line) and not is_old_name:
+        names = re.findall(r'"([\w.]+)"', complaint)
+        owner = names[-1] if "argument" in line else names[0]
+        if owner in ours or "odule" in line:
             found.setdefault(name, []).append(line)
     return found
 

@@ -1,11 +1,11 @@
-"""Every command line in the README and ``--help`` of the released versions is still accepted."""
+"""Every command line in the README and ``--help`` of the latest release is still accepted."""
 
 import json
 import subprocess
 import sys
 
 import pytest
-from support.project.releases import RELEASES, ROOT, read_once
+from support.project.releases import RELEASE, ROOT, read_once
 
 # Print what each command takes, instead of parsing: {command: {option: [its choices, how many values]}}.
 WHAT_IT_TAKES = """
@@ -46,9 +46,8 @@ def today():
     return options(ROOT)
 
 
-@pytest.mark.parametrize("commit", RELEASES)
-def test_every_command_and_option_of_its_help_is_still_accepted(commit, today, cache, tmp_path):
-    before = read_once(cache, commit, tmp_path, WHAT_IT_TAKES, options)
+def test_every_command_and_option_of_its_help_is_still_accepted(today, cache, tmp_path):
+    before = read_once(cache, RELEASE, tmp_path, WHAT_IT_TAKES, options)
     assert before.keys() <= today.keys()
     assert sum(map(len, before.values())) > 40
     for command, taken in before.items():
@@ -57,7 +56,4 @@ def test_every_command_and_option_of_its_help_is_still_accepted(commit, today, c
         for option, (choices, values) in taken.items():
             now_choices, now_values = today[command][option]
             assert not now_choices or set(choices) <= set(now_choices), f"labkit {command} {option}"
-            became_optional = (values, now_values) == ("0", "?")  # the flag alone still works
-            assert values == now_values or became_optional, (
-                f"labkit {command} {option} takes another number of values"
-            )
+            assert values == now_values, f"labkit {command} {option} takes another number of values"

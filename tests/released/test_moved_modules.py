@@ -1,6 +1,5 @@
 """A module that has moved can be imported, run and loaded by Jupyter under the path that a release gave it."""
 
-import importlib.util
 import json
 import re
 import subprocess
@@ -9,35 +8,14 @@ from pathlib import Path
 
 import pytest
 from jupyter_server.extension.manager import ExtensionPackage
-from support.project.releases import RELEASES, ROOT, git, released
+from support.project.releases import ROOT, released
 
 BEFORE_THE_SUBFOLDERS = "815ec6cf"
 EXTENSIONS_FILE = "labkit/setup/jupyter/jupyter_server_config.d/labkit.json"
 
 
-def module_name(file):
-    return file.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
-
-
 def python(*arguments):
     return subprocess.run([sys.executable, *arguments], cwd=ROOT, capture_output=True, text=True)
-
-
-def test_every_module_since_release_0_6_is_still_found():
-    files = set()
-    for commit in RELEASES[RELEASES.index("52f9be41") :]:
-        released(commit, "README.md")
-        files.update(git("ls-tree", "-r", "--name-only", commit, "labkit").split())
-    names = [module_name(file) for file in files if file.endswith(".py") and not (ROOT / file).exists()]
-    assert {"labkit.setup.paths", "labkit.judge.kill_trial", "labkit.charts.colours"} <= set(names)
-    names.remove("labkit.setup.plain_wheels")  # a step of the first start, which no release offered to users
-    internal = {
-        "labkit.results.saved_folder",
-        "labkit.results.saved_files.saved_folder",
-        "labkit.lesson.old_mails",
-    }
-    names = [name for name in names if name not in internal]
-    assert [name for name in names if not importlib.util.find_spec(name)] == []
 
 
 def test_every_public_module_is_a_file_that_type_checkers_can_find():

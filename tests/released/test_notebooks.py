@@ -1,4 +1,4 @@
-"""The notebooks of the released versions run against today's package without an error."""
+"""The notebooks of the latest release run against today's package without an error."""
 
 import itertools
 import json
@@ -15,7 +15,7 @@ from support.notebooks import kernels
 from support.notebooks.cell_log import run_from_top_to_bottom
 from support.notebooks.changed_lessons import learner_in
 from support.notebooks.lesson_checks import check_options, skip_unless_possible
-from support.project.releases import RELEASES, ROOT, code_cells, lessons, released, run
+from support.project.releases import RELEASE, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
 from labkit.compat.lesson_10 import _raise_closures_once
@@ -57,29 +57,18 @@ def folder(tmp_path, monkeypatch):
             del sys.modules[name]
 
 
-# Of the first two releases. The others run at night; test_types.py checks their names, and tests below call some.
-EVERY_DAY = {("3363bc8", "01_round_robin"), ("f10d172", "07_publisher_confirms")}
-RELEASED = [
-    pytest.param(
-        commit,
-        lesson,
-        id=f"{commit}-{lesson}",
-        marks=() if (commit, lesson) in EVERY_DAY else pytest.mark.night,
-    )
-    for commit in RELEASES
-    for lesson in lessons(commit)
-    if not is_run_elsewhere(commit, lesson)
-] or [pytest.param(RELEASES[0], "00_start_here", id="without the history")]
+RELEASED = [lesson for lesson in lessons(RELEASE) if not is_run_elsewhere(RELEASE, lesson)]
 
 
+@pytest.mark.night
 @pytest.mark.realtime
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize(("commit", "lesson"), RELEASED)
-def test_a_notebook_runs_as_it_was_released(commit, lesson, broker, folder):
-    cells = code_cells(commit, lesson)  # skips the test in a copy without the history
+@pytest.mark.parametrize("lesson", RELEASED)
+def test_a_notebook_runs_as_it_was_released(lesson, broker, folder):
+    cells = code_cells(RELEASE, lesson)
     if not broker.can_restart:
         pytest.skip("Some of them restart the broker or create users, and this one is not the lab's own.")
-    notebook = nbformat.reads(released(commit, f"notebooks/{lesson}.ipynb"), as_version=4)
+    notebook = nbformat.reads(released(RELEASE, f"notebooks/{lesson}.ipynb"), as_version=4)
     reads_history = any(" in In " in source for source in cells.values())
     if reads_history or notebook.metadata.get("labkit", {}).get("independent_sections"):
         # Only a lesson's kernel has the list In, and ends one section's experiment when the next section begins.
@@ -91,8 +80,7 @@ def test_a_notebook_runs_as_it_was_released(commit, lesson, broker, folder):
     assert not run(cells, lesson)
 
 
-LATEST = RELEASES[-1]
-CORES = ("00_start_here", *(lesson for lesson in lessons(LATEST) if re.match("0[1-5]_", lesson)))
+CORES = ("00_start_here", *(lesson for lesson in lessons(RELEASE) if re.match("0[1-5]_", lesson)))
 
 
 def without_prose(notebook):
@@ -108,12 +96,12 @@ def without_prose(notebook):
 @pytest.mark.parametrize("lesson", CORES)
 def test_the_core_of_a_lesson_of_the_latest_release_runs(lesson, broker, tmp_path, request):
     """Learners keep their copies of these when they update."""
-    notebook = nbformat.reads(released(LATEST, f"notebooks/{lesson}.ipynb"), as_version=4)
+    notebook = nbformat.reads(released(RELEASE, f"notebooks/{lesson}.ipynb"), as_version=4)
     skip_unless_possible(kernels.without_deeper(notebook), broker)
     current = ROOT / "notebooks" / f"{lesson}.ipynb"
     if current.exists() and without_prose(notebook) == without_prose(kernels.core(current)):
         pytest.skip("Today's lesson has the same code, and notebooks/test_running.py runs that.")
-    run_from_top_to_bottom(f"release {LATEST}, core of {lesson}.ipynb", notebook, tmp_path, request)
+    run_from_top_to_bottom(f"release {RELEASE}, core of {lesson}.ipynb", notebook, tmp_path, request)
     check_options(lesson.partition("_")[0], notebook)
 
 
@@ -125,7 +113,7 @@ def test_a_course_from_the_latest_release_counts_as_adapted_only_after_an_edit(l
         original = lesson_in(as_original(path))
         return {cell.id: experiment_digest(original, cell) for cell in original.cells if cell.adapted}
 
-    text = released(LATEST, f"notebooks/{lesson}.ipynb")
+    text = released(RELEASE, f"notebooks/{lesson}.ipynb")
     assert adapted(text) == {}, "if the answers still fit, add these to RELEASED_EXPERIMENTS"
     assert adapted(text.replace("consumers=", "timeout=5, consumers="))
 

@@ -1,4 +1,4 @@
-"""Everything in the public API of a released version is still there, and can be called in the same way."""
+"""Everything in the public API of the latest release is still there, and can be called in the same way."""
 
 import inspect
 import json
@@ -7,37 +7,8 @@ import sys
 
 import pytest
 from support.project import public_api
-from support.project.releases import RELEASES, ROOT, read_once
+from support.project.releases import RELEASE, ROOT, read_once
 
-RENAMED = {  # classes; their attributes have to be there
-    "Attempt": "ExecutedNotebook",
-    "BenchTap": "LabTap",
-    "Camera": "MetricsReader",
-    "Crew": "WorkerPool",
-    "Duty": "OnCallIncident",
-    "Fate": "SurvivalResult",
-    "Happening": "ScheduledFault",
-    "Matrix": "SurvivalMatrix",
-    "Meter": "RunningTotal",
-    "Passport": "TaskHistory",
-    "Reign": "LeaderTerm",
-    "Relay": "TcpProxy",
-    "Replay": "Playback",
-    "Seat": "WorkerRecord",
-    "Table": "DeliveryTable",
-    "exercises.Outcome": "Mark",
-    "exercises.Result": "Graded",
-    "plan.strategy_check.Reading": "CheckedMeasure",
-    "plan.strategy_trials.Trial": "StrategyTrial",
-}
-NOT_COMPARED = {
-    "Account": "the ledger's internal bookkeeping",
-    "Figures": "now a function, whose result test_restored.py checks",
-    "Metric": "replaced by the Sample of prometheus_client, which has the same fields",
-    "State": "internal to the live panel",
-}
-# Records of results whose fields different releases had in different orders, so that only keywords can work for all.
-ORDER_DIFFERS_BETWEEN_RELEASES = ("ledger:Counts", "plan:Checked", "tap:TappedConnection")
 # Users create these through lab.workers and lab.publish, which pass their keywords on.
 CREATED_BY_USERS = ("Worker", "Producer")
 
@@ -55,7 +26,7 @@ def broken_calls(name, before, now):
             yield f"{name}({keyword}=)"
     for position, parameter in enumerate(before["positional"]):
         moved = now["positional"][position : position + 1] != [current(parameter)]
-        if moved and current(parameter) in now["keywords"] and name not in ORDER_DIFFERS_BETWEEN_RELEASES:
+        if moved and current(parameter) in now["keywords"]:
             yield f"{name}(): {parameter} is no longer argument {position + 1}"
     always_given = {current(parameter) for parameter in before["required"]}
     for parameter in now["required"]:
@@ -80,19 +51,15 @@ def broken_exports(exports):
         except (ImportError, AttributeError):
             yield path
             continue
-        if path.partition(":")[2] not in NOT_COMPARED:
-            yield from broken_calls(path, before["parameters"], now["parameters"])
-            yield from broken_attributes(path, before["attributes"], now["attributes"])
+        yield from broken_calls(path, before["parameters"], now["parameters"])
+        yield from broken_attributes(path, before["attributes"], now["attributes"])
 
 
 def broken_classes(classes, today):
     """Yield what no longer works of the objects that a release gave to its users, wherever their classes are now."""
     for path, before in classes.items():
         name = path.rpartition(".")[2]
-        if name in NOT_COMPARED:
-            continue
-        current_name = RENAMED.get(path) or RENAMED.get(name, name)
-        candidates = [now for other, now in today.items() if other.endswith(f".{current_name}")]
+        candidates = [now for other, now in today.items() if other.endswith(f".{name}")]
         if not candidates:
             yield name
             continue
@@ -114,9 +81,8 @@ def read_in_another_process(folder):
     return json.loads(subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, check=True).stdout)
 
 
-@pytest.mark.parametrize("commit", RELEASES)
-def test_the_public_api_of_a_release_still_works(commit, today, cache, tmp_path):
-    before = read_once(cache, commit, tmp_path, inspect.getsource(public_api), read_in_another_process)
+def test_the_public_api_of_the_release_still_works(today, cache, tmp_path):
+    before = read_once(cache, RELEASE, tmp_path, inspect.getsource(public_api), read_in_another_process)
     assert "charts:timeline" in before["exports"]
     broken = [*broken_exports(before["exports"]), *broken_classes(before["classes"], today["classes"])]
     assert not broken, "\n".join(broken)

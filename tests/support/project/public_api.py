@@ -17,7 +17,6 @@ import json
 import sys
 import typing
 from pathlib import Path
-from unittest.mock import MagicMock
 
 IMPORTED_BY_NOTEBOOKS = (
     "lab:Lab lab.survival:Survival results.failover:Failover judge:judge playground:Playground playground:Settings"
@@ -26,8 +25,6 @@ IMPORTED_BY_NOTEBOOKS = (
     " errors:LabError exercises.lesson_01:share exercises.lesson_08:watch exercises.lesson_11:shop"
     " exercises.lesson_08:incident"
 )
-# Releases import these, but the lab no longer installs them.
-DROPPED_DEPENDENCIES = ("tqdm", "tqdm.auto")
 
 
 def look_up(path):
@@ -173,5 +170,4 @@ def read(checkout):
 if __name__ == "__main__":
     sys.path.insert(0, sys.argv[1])
     sys.modules["rfc3987_syntax"] = None  # saves two seconds, as in labkit.setup.fast_jupyter
-    sys.modules.update(dict.fromkeys(DROPPED_DEPENDENCIES, MagicMock()))
     print(json.dumps(read(sys.argv[1])))

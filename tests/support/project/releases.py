@@ -16,17 +16,7 @@ import pytest
 from labkit.lesson.kept_programs import keep
 
 ROOT = Path(__file__).parents[3]
-RELEASES = (
-    "3363bc8",
-    "f10d172",
-    "db893c2",
-    "012149a",
-    "f97ec51c",
-    "52f9be41",
-    "634a50d2",
-    "b42f82c3",
-    "815ec6cf",
-)
+RELEASE = "4a2dfd31"  # 0.10, whose programs have to keep working
 WRITES, KEEPS = "%%writefile ", "%%keep "
 
 
