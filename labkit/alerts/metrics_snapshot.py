@@ -80,16 +80,15 @@ class Snapshot:
         """
         if queue not in self.queues:
             return Snapshot(self.time, down=self.down)
-        alone = replace(self, queues={queue: self.queues[queue]}, activity={})
-        activity = self.activity.get(queue)
-        if activity is None:
-            return alone
+        own = self.activity.get(queue, self)
         return replace(
-            alone,
-            acknowledged=activity.acknowledged,
-            redelivered=activity.redelivered,
-            unacknowledged=activity.unacknowledged,
-            oldest=activity.oldest,
+            self,
+            queues={queue: self.queues[queue]},
+            activity={},
+            acknowledged=own.acknowledged,
+            redelivered=own.redelivered,
+            unacknowledged=own.unacknowledged,
+            oldest=own.oldest,
         )
 
     @property

@@ -13,6 +13,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+from labkit.base.garbage import collector_paused
+
 PRESENCE_INTERVAL = 20  # minimum seconds between two reports of the lesson that a learner is in
 VS_CODE_NOTEBOOK = "__vsc_ipynb_file__"  # the variable in which VS Code gives a kernel its notebook's path
 
@@ -49,10 +51,11 @@ def _wait_for_vs_code(shell: Any) -> None:
 def _prepare_for(shell: Any, notebook: Path) -> None:
     """Register the lesson's hooks if the notebook may be a lesson."""
     if not notebook.is_file() or b"labkit" in notebook.read_bytes():  # a renamed notebook is found later
-        from labkit.lesson import votes  # importing the package registers what runs before a cell
+        with collector_paused():
+            from labkit.lesson import votes  # importing the package registers what runs before a cell
 
-        # These modules stay for good. Without them, a full garbage collection pauses the workers for half as long.
-        gc.freeze()
+            # These modules stay for good. Without them, a full garbage collection pauses the workers for half as long.
+            gc.freeze()
         if votes.CLASS in os.environ:
             _report_presence(shell)
 

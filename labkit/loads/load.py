@@ -76,13 +76,18 @@ class Load:
         return replace(load, late=not channel.reported, balance=balance)
 
     def __add__(self, other: Load) -> Load:
-        sums = {count: getattr(self, count) + getattr(other, count) for count in ALL_COUNTS}
-        stale, late = self.stale or other.stale, self.late or other.late
-        prefetch = max(self.prefetch, other.prefetch)
-        balance = _joint_balance(self.balance, other.balance)
-        at_least = self.at_least or other.at_least
-        return replace(
-            self, **sums, stale=stale, late=late, prefetch=prefetch, balance=balance, at_least=at_least
+        return Load(
+            self.worker,
+            delivered=self.delivered + other.delivered,
+            acknowledged=self.acknowledged + other.acknowledged,
+            redelivered=self.redelivered + other.redelivered,
+            unacknowledged=self.unacknowledged + other.unacknowledged,
+            automatic=self.automatic + other.automatic,
+            stale=self.stale or other.stale,
+            late=self.late or other.late,
+            prefetch=max(self.prefetch, other.prefetch),
+            balance=_joint_balance(self.balance, other.balance),
+            at_least=self.at_least or other.at_least,
         )
 
     def is_behind(self, other: Load) -> bool:

@@ -146,7 +146,9 @@ def _lane_counts(bars: Bars, width: float) -> npt.NDArray[np.float64]:
 def _shares(bars: Bars, edges: npt.NDArray[np.float64]) -> npt.NDArray[np.float64]:
     """Return the share of each column between the edges that the bars cover."""
     starts = np.sort(bars[:, 0])
-    stops = np.sort(np.maximum(bars[:, 1], bars[:, 0] + INSTANT * edges[-1]))
+    earliest_stops = bars[:, 0] + INSTANT * edges[-1]
+    stops = np.maximum(bars[:, 1], earliest_stops)
+    stops.sort()
     begun = np.searchsorted(starts, edges)
     ended = np.searchsorted(stops, edges, "right")
     # The time covered up to each edge: since every earlier start, minus since every earlier stop

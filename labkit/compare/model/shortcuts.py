@@ -105,7 +105,10 @@ def _in_strict_turns(topology: ModelTopology, delivered: Seconds, seconds: Secon
         # The idle time up to a task is how far its delivery, or an earlier one, is ahead of the work before it.
         idle = np.maximum.accumulate(delivered[own] - (total - work))
         # Rounding must not start a task before its delivery, or before the previous one has finished.
-        finished[own] = np.maximum(idle + total, delivered[own])
-        started[own] = np.maximum(delivered[own], np.concatenate([[0.0], finished[own][:-1]]))
+        ends = np.maximum(idle + total, delivered[own])
+        previous_ends = np.concatenate([[0.0], ends[:-1]])
+        starts = np.maximum(delivered[own], previous_ends)
+        started[own] = starts
+        finished[own] = ends
     workers = np.resize(np.array(team, dtype=np.int64), len(seconds))
     return Replayed(delivered, started, finished, workers)

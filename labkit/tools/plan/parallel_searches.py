@@ -10,11 +10,11 @@ from operator import attrgetter
 
 import psutil
 
+from labkit.base.garbage import collector_paused
 from labkit.compare.model.cores import in_processes, usable_cores
 from labkit.compare.strategies.strategy import Strategy
 from labkit.results.one_run.simulated import SimulatedWorkload
 from labkit.tasks import Task
-from labkit.tools.plan.garbage import collector_paused
 from labkit.tools.plan.strategy_trials import Searched, StrategyTrials, is_repeatable
 from labkit.tools.plan.target import Target
 

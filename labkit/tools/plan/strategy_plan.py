@@ -9,6 +9,7 @@ from pathlib import Path
 from statistics import fmean
 
 from labkit.base import checks
+from labkit.base.garbage import collector_paused
 from labkit.base.progress import Wait, waiting
 from labkit.base.user_files import save_files
 from labkit.base.words import plural
@@ -28,7 +29,6 @@ from labkit.tasks.reading.reading_error import Interface
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.tools.plan import advice, strategy_tables
 from labkit.tools.plan.findings import Findings
-from labkit.tools.plan.garbage import collector_paused
 from labkit.tools.plan.parallel_searches import process_count, search_all, warming_up
 from labkit.tools.plan.recommendation import choose, is_small_saving, rivals_of
 from labkit.tools.plan.report import SAVED_TABLE

@@ -1,4 +1,4 @@
-"""Keep Python's garbage collector from going through a large workload's objects again and again."""
+"""Keep Python's garbage collector from going through many new objects again and again."""
 
 from __future__ import annotations
 
