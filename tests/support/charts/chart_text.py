@@ -25,8 +25,8 @@ def words(chart):
 
 def text_problems(chart):
     """Return a description of each text that leaves the picture or lies on another text."""
+    chart.draw_without_rendering()
     renderer = chart.canvas.get_renderer()
-    chart.draw(renderer)
     boxes = [(text.get_text(), text.get_window_extent(renderer)) for text in written(chart)]
     room = chart.bbox.padded(1)
     problems = [
