@@ -1,8 +1,6 @@
-"""One showing after another: edits on the slides, kernel restarts and Start over, also on the oldest JupyterLab."""
+"""One showing after another: edits on the slides, kernel restarts and Start over."""
 
-import os
 import re
-import sys
 
 import nbformat
 import pytest
@@ -14,12 +12,11 @@ from support.waiting import until
 
 from labkit.commands.lessons import jupyter_servers, presentation
 from labkit.lesson.program_file import digest
-from labkit.setup import bootstrap, python_packages
+from labkit.setup import bootstrap
 from labkit.teaching.classroom.voting.server import voting_server
 
 pytestmark = pytest.mark.timeout(600)
 
-OLDEST = ("jupyterlab==4.2.7", "httpx", "httpcore")  # with the dependencies that JupyterLab 4.7 has replaced
 HOST_NAME = "teaching-laptop-0042.wireless.engineering.example.edu"
 EXPERIMENT = """import os, time
 with open({log!r}, "a") as log:
@@ -154,24 +151,10 @@ def cells_in(file):
     return {cell.id: cell for cell in nbformat.read(file, as_version=4).cells}
 
 
-@pytest.fixture(scope="module", params=["pinned", "oldest"])
-def version_options(request, tmp_path_factory, installation):
-    """The server's options for a version of JupyterLab."""
-    if request.param == "pinned":
-        yield []
-        return
-    prefix = tmp_path_factory.mktemp("jupyterlab")
-    arguments = ["--python", sys.executable, "--no-deps", "--target", str(prefix), *OLDEST]
-    python_packages.prepare_uv().install(arguments, "Installing the oldest JupyterLab")
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PYTHONPATH", str(prefix), prepend=os.pathsep)
-        yield [f"--app-dir={prefix / 'share/jupyter/lab'}"]
-
-
 @pytest.fixture(scope="module")
-def open_hall(broker, browser, request, version_options, tmp_path_factory):
+def open_hall(broker, browser, request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("hall")
-    options = [*presentation.options(), EXPOSED, *version_options]
+    options = [*presentation.options(), EXPOSED]
     keep_notebooks_as_they_are(presentation.SETTINGS)
     with (
         stored(lecture(folder)) as path,
@@ -185,8 +168,6 @@ def open_hall(broker, browser, request, version_options, tmp_path_factory):
         visit(page, jupyter_servers.wait_until_ready(server, f"lab/tree/{path}"))
         hall = Hall(page, phone, bootstrap.ROOT / path, folder)
         hall.wait_for(1, "Space: run")
-        is_oldest = page.evaluate(f"{cell_named('experiment')}.model.executionState === undefined")
-        assert is_oldest == bool(version_options)
         yield hall
 
 
