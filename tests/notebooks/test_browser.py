@@ -339,8 +339,9 @@ with lab.tap():
 lab.close()
 print("killed" if any(event.worker == "Ada" for event in run.ledger.events({Kind.CRASHED})) else "alive")
 """
+# A sliver is a task that is too narrow for its number, so it shows none.
 TEXTS = """() => [...document.querySelectorAll(".lk-live :is(b, p, span, small, time, button, select)")]
-    .filter((one) => one.textContent.trim() && one.getClientRects().length)
+    .filter((one) => one.textContent.trim() && one.getClientRects().length && !one.closest(".sliver"))
     .map((one) => [one.textContent, parseFloat(getComputedStyle(one).fontSize)])"""
 SCROLLS = """() => [...document.querySelectorAll(".jp-OutputArea, .jp-OutputArea *")]
     .filter((one) => ["auto", "scroll"].includes(getComputedStyle(one).overflowY))
@@ -596,6 +597,8 @@ def test_the_live_view_is_readable_and_its_buttons_work_while_the_cell_runs(
     run_all(page)
     kill = page.get_by_role("button", name="Kill Ada")
     kill.wait_for(timeout=RUN)
+    # Nothing moves from here until Ada is killed, and the trays are as crowded as they get.
+    page.locator(".lk-caption").get_by_text("59 of 59").wait_for(timeout=RUN)
     wait_for_layout(page)
     wide = width(page)
     page.set_viewport_size({"width": 900, "height": 720})
