@@ -28,7 +28,6 @@ if sys.version_info < (3, 10):  # noqa: UP036
 from typing import TYPE_CHECKING
 
 from labkit.base.lazy import lazy_attributes
-from labkit.compat import import_hook
 
 __version__ = "0.10.0"
 __all__ = ["Lab", "Run", "Strategy", "Task"]
@@ -56,8 +55,6 @@ else:
             "watch_queue": "labkit.tools.diagnosis.output.notebook_view:watch_queue",
         },
     )
-
-import_hook.install()
 
 
 def __dir__():  # type: () -> list[str]

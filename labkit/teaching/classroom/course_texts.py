@@ -124,9 +124,9 @@ def _add_texts_of_the_lab(lesson: LessonTexts, package: str, checked: list[str])
         sections = SECTION.findall(read_text(FOLDER / package / "texts.md"))
         lesson.titles += [re.escape(title) for name, title in sections if title and name in checked]
     own_files = (f"{package}/__init__.py", f"{package}/answers.py", "shared/total_times.py")
-    for file in (*(FOLDER / name for name in own_files), FOLDER.parent / "compat" / f"{package}.py"):
+    for name in own_files:
         with ignoring(OSError):
-            lesson.sources.append(read_text(file))
+            lesson.sources.append(read_text(FOLDER / name))
     lesson.titles += map(re.escape, TITLES.get(package, ()))
     for fields in PREDICTIONS.get(package, ()):
         lesson.forms.append(Form(**fields | {"question": re.escape(fields["question"])}))
