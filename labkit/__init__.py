@@ -20,7 +20,7 @@ Example:
 
 import sys
 
-if sys.version_info < (3, 10):  # noqa: UP036
+if sys.version_info < (3, 15):
     from labkit.setup import old_python
 
     sys.exit(old_python.advice())

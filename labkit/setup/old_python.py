@@ -10,7 +10,7 @@ import re
 import subprocess
 import sys
 
-MIN_VERSION = (3, 10)
+MIN_VERSION = (3, 15)
 RECOMMENDED_VERSION = "3.15"
 
 _PYTHON_NAME = re.compile(r"python(3(\.\d+)?)?(\.exe)?$", re.IGNORECASE)
