@@ -1,7 +1,5 @@
 """List every fault that the lab can inject, with all of its names and the words that describe it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Literal

@@ -12,8 +12,6 @@ The ``judge`` fixture runs a worker under real faults and returns the results::
 
 # pytest loads this module in every run, so it imports the rest of the package only when a test needs it.
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 

@@ -4,8 +4,6 @@ RabbitMQ's counters are up to date at once; its gauges (ready, unacked, consumer
 default up to 5 s. So the queues themselves are asked for ready messages and consumers, with a passive declare.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace

@@ -6,8 +6,6 @@ channel's counters when it closes, so the totals are accumulated here.
 https://www.rabbitmq.com/docs/prometheus#detailed-endpoint
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter, defaultdict
 from collections.abc import Sequence

@@ -10,8 +10,6 @@ extrapolates when its samples don't span a whole range, so it can still differ n
 https://www.rabbitmq.com/docs/prometheus, https://prometheus.io/docs/prometheus/latest/configuration/alerting_rules
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace

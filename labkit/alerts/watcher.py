@@ -1,7 +1,5 @@
 """Check the alert rules twice a second, in a thread, and raise an alert when one has been true for long enough."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterable

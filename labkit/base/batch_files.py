@@ -1,7 +1,5 @@
 """Pass arguments to Windows batch files, such as RabbitMQ's scripts. Standard library only."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The certificate authority that the lab trusts: the system's, or the file in ``LABKIT_CA``. Standard library only."""
 
-from __future__ import annotations
-
 import os
 import ssl
 from pathlib import Path

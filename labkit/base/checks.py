@@ -5,8 +5,6 @@ converts NumPy's numbers to Python's, since JSON and pika accept no others. An i
 name as its ``field``.
 """
 
-from __future__ import annotations
-
 import difflib
 import functools
 import inspect

@@ -1,7 +1,5 @@
 """Let one process at a time change a folder. Standard library only, because it guards the installation of packages."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

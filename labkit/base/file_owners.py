@@ -4,8 +4,6 @@ The state folder has a record of each saved result, with the digest of each of i
 because it was moved, or saved on another machine or by an earlier release, is recognized by its contents.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Build the DataFrames that results hand over, without importing pandas any sooner."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any

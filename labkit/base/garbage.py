@@ -1,7 +1,5 @@
 """Keep Python's garbage collector from going through many new objects again and again."""
 
-from __future__ import annotations
-
 import contextlib
 import gc
 from collections.abc import Iterator

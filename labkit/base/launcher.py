@@ -6,8 +6,6 @@ When a notebook's kernel restarts, VS Code kills all of its descendants, and so 
 confirms with an empty line. The program's output goes to this script's stderr.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

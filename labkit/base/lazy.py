@@ -1,7 +1,5 @@
 """Let a package offer names whose modules are imported on first use."""
 
-from __future__ import annotations
-
 import pkgutil
 import sys
 from collections.abc import Callable, Mapping

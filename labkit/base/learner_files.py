@@ -1,7 +1,5 @@
 """Replace a learner's file so that a failed write leaves it as it was. Standard library only."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Set ``LABKIT_DEBUG=1`` to print its messages to stderr, or configure it like any other logger.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Tell whether this computer was so busy during an experiment that the measured times say little about RabbitMQ."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Collection

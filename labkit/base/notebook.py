@@ -1,7 +1,5 @@
 """Show output as HTML in a notebook and as text elsewhere. Imports nothing heavy."""
 
-from __future__ import annotations
-
 import html
 import os
 import sys

@@ -1,7 +1,5 @@
 """Find out what the Jupyter server of this kernel can do. It may run in another environment, without the lab."""
 
-from __future__ import annotations
-
 import functools
 import json
 import os

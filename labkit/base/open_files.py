@@ -1,7 +1,5 @@
 """Raise the limit on open files, which also counts sockets. A Mac's terminal allows only 256."""
 
-from __future__ import annotations
-
 import sys
 
 import psutil

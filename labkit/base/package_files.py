@@ -1,7 +1,5 @@
 """Read the files that come with the package, whether it is in a folder or in a zip file."""
 
-from __future__ import annotations
-
 import zipimport
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The lab's folders: the checkout or the installed package, the state, the lessons. Standard library only."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import sys

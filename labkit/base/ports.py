@@ -1,7 +1,5 @@
 """Check whether a port of this machine is free. Standard library only."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

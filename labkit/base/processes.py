@@ -1,7 +1,5 @@
 """Start processes that outlive this one, and find, freeze and end them later by what is stored of them."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -4,8 +4,6 @@ On a terminal that is the last line, and it is gone in the end. A notebook shows
 neither, it is printed as an ordinary line every 10 seconds.
 """
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import html

@@ -3,8 +3,6 @@
 Everything behind that point sees ``***`` in their place, so no report, chart or saved file has to remove them.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Run programs while a line says how far they are, also several at the same time. Standard library only."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

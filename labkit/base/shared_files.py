@@ -4,8 +4,6 @@ Windows refuses to replace a file while any process has it open, and to open a f
 scanners also open each new file for a moment. These conflicts are brief, so the functions here wait them out.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time

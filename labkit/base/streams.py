@@ -7,8 +7,6 @@ understands.
 Windows PowerShell 5.1 also uses a pipe for ``>``. Set ``PYTHONUTF8=1`` to get UTF-8 in pipes too.
 """
 
-from __future__ import annotations
-
 import codecs
 import ctypes
 import errno

@@ -1,7 +1,5 @@
 """Spell the lab's symbols, such as "→", in ASCII where the output's encoding lacks them. Standard library only."""
 
-from __future__ import annotations
-
 import codecs
 import functools
 import sys

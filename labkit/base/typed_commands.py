@@ -4,8 +4,6 @@ Messages spell the lab's commands as the manual does, ``NAME=value python3 -m la
 translates them when they are shown. Standard library only.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import logging

@@ -4,8 +4,6 @@ Every command and public function writes through ``save_files``, and calls ``che
 The new files are completed in a hidden folder beside the old ones. Moving them into place then takes no more space.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import hashlib

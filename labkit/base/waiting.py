@@ -1,7 +1,5 @@
 """Wait for a condition, with a time limit: the one way in which this package does so."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

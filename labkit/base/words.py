@@ -1,7 +1,5 @@
 """Text helpers for messages, charts and tables: lists, numbers with nouns, durations, shortened names."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

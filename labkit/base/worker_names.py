@@ -1,7 +1,5 @@
 """Name each of the workers that are started together, however many names the caller has given."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Start Chromium for the sections that measure in a browser. Playwright is installed only for the tests."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from importlib.util import find_spec

@@ -1,7 +1,5 @@
 """Time a consumer in its own process, and compare the lab's worker with other Python clients."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Measure the throughput of a three-node cluster, and how long confirms stop when the leader's node is killed."""
 
-from __future__ import annotations
-
 from statistics import median
 
 from labkit import tasks

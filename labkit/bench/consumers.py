@@ -5,8 +5,6 @@ Each runs in its own process, which prints the seconds from the first message to
 messages are acknowledged automatically.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -4,8 +4,6 @@ Each function runs the same messages with every setting, using the lab's own pro
 turns for several rounds, so that a change in the machine's load affects all of them equally.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """What all benchmark consumers share: the message body, and a counter that times them."""
 
-from __future__ import annotations
-
 import threading
 import time
 

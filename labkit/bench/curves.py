@@ -1,7 +1,5 @@
 """Measure a study's speed against the same study in SimPy, and how its time and memory grow with its points."""
 
-from __future__ import annotations
-
 import importlib.util
 import threading
 import time

@@ -1,7 +1,5 @@
 """Compare how long a run with prefetch 1 takes with how long the greedy schedule would take."""
 
-from __future__ import annotations
-
 from statistics import median
 
 from labkit.bench.results import Measure, Section

@@ -1,7 +1,5 @@
 """Measure how the time of ``Run.to_dataframe`` grows with the number of tasks."""
 
-from __future__ import annotations
-
 import copy
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Measure how long a click in the hands-on panel takes to show in its picture, on the playground's real page."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Measure how much the live view slows a run down, and how many scenes per second it sends."""
 
-from __future__ import annotations
-
 import time
 from functools import partial
 from statistics import median

@@ -1,7 +1,5 @@
 """Display lesson 05's load chart as a notebook does, with the lab's code and with plain matplotlib."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Measure the model's speed: against SimPy, as the workload grows, and for a whole plan."""
 
-from __future__ import annotations
-
 import importlib.util
 import time
 from collections.abc import Callable, Generator

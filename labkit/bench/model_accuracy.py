@@ -1,7 +1,5 @@
 """Compare the model with the real broker, on the built-in scenarios and on seeded random workloads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from random import Random

@@ -1,7 +1,5 @@
 """Consumers written with Python clients other than pika. Each imports its client, which may not be installed."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

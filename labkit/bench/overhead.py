@@ -1,7 +1,5 @@
 """Compare the time that parts of the lab take with a baseline from the same run. No broker is involved."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import timeit

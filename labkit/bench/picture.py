@@ -1,7 +1,5 @@
 """Measure how smoothly a browser draws the live view of a busy run, also when it is slowed down four times."""
 
-from __future__ import annotations
-
 import json
 from statistics import median, quantiles
 from typing import Any

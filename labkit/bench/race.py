@@ -1,7 +1,5 @@
 """Compare racing four strategies with running them in turn: how long it takes, and whether the results differ."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from statistics import median

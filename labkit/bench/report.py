@@ -1,7 +1,5 @@
 """Run the sections of the benchmark, print their results, and save them as JSON."""
 
-from __future__ import annotations
-
 import json
 import os
 import platform

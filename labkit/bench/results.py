@@ -1,7 +1,5 @@
 """The results of the sections that have goals: single numbers, and speed ratios within one run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, field
 from statistics import median

@@ -1,7 +1,5 @@
 """Measure how long ``python3 -m labkit`` takes until it prints its address, in a copy of the checkout."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

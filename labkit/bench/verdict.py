@@ -1,7 +1,5 @@
 """Measure how long the judge takes to give its full verdict on a good worker."""
 
-from __future__ import annotations
-
 import time
 from statistics import median
 

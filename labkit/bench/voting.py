@@ -1,7 +1,5 @@
 """Measure the voting server with a hall full of simulated phones, while a browser draws the live view."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import secrets

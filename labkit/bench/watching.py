@@ -1,7 +1,5 @@
 """Measure what one sample of ``labkit loads`` costs for 200 workers among 2,000 channels, and for 1,000 queues."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import time

@@ -1,7 +1,5 @@
 """What every broker offers, be it a private node, ``compose.yaml`` or any other RabbitMQ."""
 
-from __future__ import annotations
-
 import copy
 import time
 import zlib

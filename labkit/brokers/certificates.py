@@ -1,7 +1,5 @@
 """TLS certificates for the lab's own servers, signed by an authority that is made for them alone."""
 
-from __future__ import annotations
-
 import hashlib
 import ssl
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The broker of ``compose.yaml``: RabbitMQ in containers of this machine's Docker engine."""
 
-from __future__ import annotations
-
 import datetime
 import hashlib
 import json

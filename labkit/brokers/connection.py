@@ -1,7 +1,5 @@
 """Open and close connections to the broker."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Turn pika's errors into the lab's: what happened, in words, and what to do."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

@@ -3,8 +3,6 @@
 On any other broker they would strike other people's programs.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 import uuid

@@ -1,7 +1,5 @@
 """Decide which broker the lab uses."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

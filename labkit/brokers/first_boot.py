@@ -5,8 +5,6 @@ boots with a plugins folder of its own, which holds links. The other plugins are
 still be enabled. Later boots use RabbitMQ's own folder.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Count how often a broker waits for its disk: its Erlang counts the calls of ``fsync`` and ``fdatasync``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 

@@ -1,7 +1,5 @@
 """What a server says before any login: whether it is RabbitMQ, and which version."""
 
-from __future__ import annotations
-
 import socket
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """The password of the user ``guest`` on the lab's own brokers: a secret, unless ``LABKIT_PRIVATE`` is 0."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

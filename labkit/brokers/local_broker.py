@@ -1,7 +1,5 @@
 """How a broker of the lab's own is started, stopped, restarted and killed, be it a private node or a container."""
 
-from __future__ import annotations
-
 import random
 import sys
 import time

@@ -4,8 +4,6 @@
 ``tests/brokers/test_configurations_agree.py`` compares the three, and lists the deliberate differences.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

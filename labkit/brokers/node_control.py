@@ -1,7 +1,5 @@
 """Run ``rabbitmqctl`` commands on a private node, and ask it to shut down."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Sequence

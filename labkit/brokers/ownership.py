@@ -1,7 +1,5 @@
 """The record of what a lab has created on a broker. Anything else that exists there is somebody else's."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -10,8 +10,6 @@ worker could reconnect.
 For the nodes of a cluster, the variables' names end in ``_A``, ``_B`` or ``_C``.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Container, Mapping, Sequence
 

@@ -7,8 +7,6 @@ On Windows, a node is meant to run without a window and to break away from its p
 tested: under Wine, only stub nodes were run, with stand-ins for three psutil calls.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 import time

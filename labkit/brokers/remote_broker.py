@@ -1,7 +1,5 @@
 """A broker that runs elsewhere: the lab uses it, and never starts or stops it."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

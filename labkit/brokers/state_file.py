@@ -1,7 +1,5 @@
 """What the lab remembers of a broker in its state folder: the ports, the processes, and a lock for starts and stops."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import json

@@ -1,7 +1,5 @@
 """Work out where a remote broker's management API and metrics may be, given only its AMQP address."""
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from labkit.brokers.broker import Address

@@ -1,7 +1,5 @@
 """A worker for a queue that may be somebody else's: it stops at a message that it can't read, and puts it back."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import Any, NamedTuple

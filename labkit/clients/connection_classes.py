@@ -1,7 +1,5 @@
 """Explain the errors that code written for ``pika.BlockingConnection`` raises on a ``pika.Connection``."""
 
-from __future__ import annotations
-
 import re
 
 from pika.adapters import thread_safe_connection

@@ -4,8 +4,6 @@ pika tells its loop which socket it uses, and when it wants to write there, thro
 loops as well. https://pika.readthedocs.io/en/stable/modules/adapters/select.html
 """
 
-from __future__ import annotations
-
 import bisect
 import itertools
 import socket

@@ -4,8 +4,6 @@ An intake belongs to one channel, and all of its methods are called in that conn
 https://www.rabbitmq.com/docs/consumers#subscribing, https://www.rabbitmq.com/docs/consumers#polling
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from itertools import cycle

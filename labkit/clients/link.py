@@ -4,8 +4,6 @@ Nothing in here blocks: all work is done in callbacks and timers of pika's event
 answered. Each connection has a loop of its own. https://www.rabbitmq.com/docs/connections
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections import deque

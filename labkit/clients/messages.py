@@ -1,7 +1,5 @@
 """What the lab reads of a message, whichever client sent it: its id, its fingerprint, and its history."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """A producer: a thread with a connection of its own that publishes a workload."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import deque

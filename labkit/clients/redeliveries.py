@@ -1,7 +1,5 @@
 """Help a worker recognize a message when it is delivered again."""
 
-from __future__ import annotations
-
 from pika.exceptions import ChannelClosedByBroker
 from pika.spec import BasicProperties
 

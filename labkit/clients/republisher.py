@@ -1,7 +1,5 @@
 """Publish the messages of failed tasks to another queue, and acknowledge them when the broker has confirmed that."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Queues in which failed tasks wait for another attempt, and one for tasks that are given up."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Keep track of the tasks that a worker has in progress."""
 
-from __future__ import annotations
-
 from labkit.clients.event_loop import PausableTimer
 from labkit.clients.messages import ReceivedMessage
 

@@ -1,7 +1,5 @@
 """Do a worker's tasks: let each one take its time, and then run its handler. Nothing in here speaks AMQP."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import threading

@@ -1,7 +1,5 @@
 """Ask Windows to end waits on ticks of 1 ms. By default a tick is 15.6 ms, longer than many of the lab's tasks."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import sys

@@ -5,8 +5,6 @@ its collaborators: a ``Link`` reconnects, an ``Intake`` tracks the subscriptions
 and runs their handlers. https://www.rabbitmq.com/docs/consumers
 """
 
-from __future__ import annotations
-
 import functools
 import threading
 import warnings

@@ -1,7 +1,5 @@
 """The methods that a worker calls as it does its tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from labkit.base import checks

@@ -1,7 +1,5 @@
 """A worker's own metrics for Prometheus. The broker cannot know them: it sees only deliveries and acknowledgements."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

@@ -5,8 +5,6 @@ Strategies, the playground and the command line build their options from these f
 in step with the fields. This module needs only the standard library.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 from collections.abc import Callable, Collection, Mapping

@@ -3,8 +3,6 @@
 Nothing heavy is imported before a subcommand runs, so that ``--help`` answers at once and on a bare Python.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib.util
 import itertools

@@ -1,7 +1,5 @@
 """Show the lab's command in usage lines and examples as the user would type it on this system."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import re

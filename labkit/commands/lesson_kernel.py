@@ -4,8 +4,6 @@ The kernel in ``labkit/setup/jupyter`` loads it, and so does any kernel that run
 any other Jupyter, ``lessons.js`` loads it before it runs a lesson's cell.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

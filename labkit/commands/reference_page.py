@@ -4,8 +4,6 @@ This reads the parsers instead of what ``--help`` prints, because argparse's lay
 the terminal, and the usage line names this machine's Python.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import re

@@ -1,7 +1,5 @@
 """A Jupyter server extension that makes any server fit for the lessons, without changing it for other notebooks."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

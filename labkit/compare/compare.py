@@ -1,7 +1,5 @@
 """Run the same tasks with several strategies, and return their results side by side."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 

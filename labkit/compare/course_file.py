@@ -1,7 +1,5 @@
 """Load scenarios and strategies from a user's Python file, such as a course's ``course.py``."""
 
-from __future__ import annotations
-
 import re
 import sys
 import traceback

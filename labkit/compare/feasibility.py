@@ -1,7 +1,5 @@
 """Refuse a strategy that can't work with this workload, team or broker, or that chooses an invalid queue."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Write a comparison to a folder: its runs, its table as CSV, and every chart as PNG and SVG."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 

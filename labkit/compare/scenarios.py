@@ -7,8 +7,6 @@ as the slowest one, and a race takes about 25 seconds at most.
 A strategy that you add can take longer: a single active consumer needs about a minute.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from random import Random

@@ -1,7 +1,5 @@
 """Compare strategies with the model instead of a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from labkit.base import checks

@@ -1,7 +1,5 @@
 """Decide whether strategies would disturb each other if they ran at the same time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain
 from statistics import fmean

@@ -1,7 +1,5 @@
 """On call: run a system in which one line of a program is wrong, and check it when the learner has fixed that line."""
 
-from __future__ import annotations
-
 import html
 import random
 import re

@@ -1,7 +1,5 @@
 """Scaffolding for the notebook "Ready for work", which puts the production programs through their incidents."""
 
-from __future__ import annotations
-
 import ast
 import textwrap
 from pathlib import Path

@@ -1,7 +1,5 @@
 """More virtual hosts, and users, on the lab's broker. The lab records them, and deletes them when it closes."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 from collections.abc import Iterator

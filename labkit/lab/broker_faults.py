@@ -1,7 +1,5 @@
 """Restart and kill the broker, or one node of it, in the middle of an experiment."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

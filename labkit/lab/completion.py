@@ -1,7 +1,5 @@
 """When an experiment is over: every task is finished, or nothing more can happen to the rest."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Measure what counts towards a quorum queue's delivery limit, on the lab's broker and, with Docker, on others."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 import uuid

@@ -1,7 +1,5 @@
 """One experiment: its ledger, its queues, and the workers, producers and programs that take part."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import time

@@ -1,7 +1,5 @@
 """Describe a fault and when it happens, check a schedule of faults, and record those that hit a run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Read the depths of an experiment's queues when it ends, so that its ledger can be checked against the broker."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from labkit.base.log import logger

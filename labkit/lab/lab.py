@@ -8,8 +8,6 @@ This file holds the public signatures and their documentation. The work is done 
 - ``broker_faults`` restarts and kills the broker, and ``accounts`` creates users and virtual hosts.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import threading

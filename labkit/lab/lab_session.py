@@ -1,7 +1,5 @@
 """A lab's session with its broker: connections, the names of its queues, and their deletion at the end."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import threading

@@ -1,7 +1,5 @@
 """A tap that belongs to a lab, and knows which connections are a program's."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from concurrent import futures
 

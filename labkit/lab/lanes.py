@@ -1,7 +1,5 @@
 """Lanes: experiments that run at the same time in one lab, each on queues of its own."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable, Iterator, Mapping

@@ -4,8 +4,6 @@ Consumers that neither the lab nor a tap observes may have them: the broker coun
 rule for what follows from it.
 """
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence

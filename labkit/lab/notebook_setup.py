@@ -1,7 +1,5 @@
 """Do in a notebook's first cell what the launcher would have done, and say what this Jupyter lacks."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

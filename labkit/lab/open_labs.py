@@ -4,8 +4,6 @@ An interrupt (Ctrl-C, the stop button) ends the experiment, so that the next one
 closes all labs.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

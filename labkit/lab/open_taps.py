@@ -1,7 +1,5 @@
 """The taps of a lab, which record in the ledger of the running experiment, and what to do if a port is taken."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Any
 

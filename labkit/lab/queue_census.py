@@ -1,7 +1,5 @@
 """Find out which of an experiment's tasks are still in a queue, by asking the broker only for the queues' depths."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

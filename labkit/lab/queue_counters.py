@@ -1,7 +1,5 @@
 """Read what the broker has counted for an experiment's queues since the experiment began to use them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Leave a cluster as a lesson found it: absent, stopped, or with the same nodes running."""
 
-from __future__ import annotations
-
 import atexit
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The queues for tasks that are tried again later, and the replay of tasks that were given up."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Identify a process in a name or a description at the broker, to delete what it has left if it was killed."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import socket

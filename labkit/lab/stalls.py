@@ -1,7 +1,5 @@
 """Notice that an experiment has stopped making progress, and say which workers are holding it up."""
 
-from __future__ import annotations
-
 import time
 import traceback
 from collections import Counter

@@ -10,8 +10,6 @@ Fill some queues, ``count`` their messages, restart the broker, and ask for the 
 prerecorded result that is labeled as such.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

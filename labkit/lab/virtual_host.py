@@ -1,7 +1,5 @@
 """A virtual host for each open lab: its queues have plain names, and meet no other program's."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Check the settings that differ between workers that are started together."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 https://www.rabbitmq.com/docs/channels#error-handling
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 RabbitMQ drops such a message silently, so only the topology shows it: https://www.rabbitmq.com/docs/dlx
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from math import inf

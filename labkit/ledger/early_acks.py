@@ -4,8 +4,6 @@ Only a delivery to an idle worker shows how soon it acknowledges. A delivery to 
 task before it is done, which looks like work.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from statistics import median

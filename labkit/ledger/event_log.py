@@ -3,8 +3,6 @@
 They are stored in columns of numbers: 16 bytes each, unless there are very many workers or deliveries.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

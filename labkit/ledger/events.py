@@ -1,7 +1,5 @@
 """Define what a ledger records and counts: kinds of events, outcomes of tasks, attempts at them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, IntEnum
 

@@ -6,8 +6,6 @@ records the work. Of a **foreign** worker, behind a tap, only deliveries and ans
 taken to be done.
 """
 
-from __future__ import annotations
-
 import functools
 from enum import Enum
 from typing import NamedTuple

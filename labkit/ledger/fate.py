@@ -16,8 +16,6 @@ counts that, but late, and may never count the last second of a client that disc
   tell single tasks apart, and the weaker claim holds for all of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Match the lab's actions with the disconnects and outages that they caused."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Iterable, Sequence
 from operator import attrgetter

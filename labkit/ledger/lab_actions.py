@@ -1,7 +1,5 @@
 """Describe what the lab itself did to a worker or the broker. The events show only the effects."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import NamedTuple
 

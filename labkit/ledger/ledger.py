@@ -4,8 +4,6 @@ Producers and workers only append events; what these mean is worked out when it 
 ``counts().adds_up`` checks the result against the workload and the broker's queue depths.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 import time

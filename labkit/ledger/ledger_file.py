@@ -1,7 +1,5 @@
 """Read and write ledgers as JSON Lines: a line for each task and each event."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterable, Iterator

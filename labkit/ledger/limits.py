@@ -3,8 +3,6 @@
 ``windows`` works out what they let the worker hold. https://www.rabbitmq.com/docs/consumer-prefetch
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Describe what the lab noticed about a program that no event of a task or a worker shows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import Enum
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Fetching a message marks it as redelivered, and counts toward a quorum queue's d
 many messages are gone, and RabbitMQ's rules say which. Where they don't, the result is marked as a guess.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Compare the tasks that a ledger says are waiting with the messages that the broker has."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

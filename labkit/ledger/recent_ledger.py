@@ -1,7 +1,5 @@
 """Keep the record of an experiment that never ends at a constant size, by forgetting its oldest finished tasks."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Sequence
 

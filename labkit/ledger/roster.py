@@ -4,8 +4,6 @@ Events name their worker, so two live workers never share a name. Once a worker 
 name, and gets a record of its own.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable, Iterator, MutableMapping
 from dataclasses import replace

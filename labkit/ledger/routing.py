@@ -1,7 +1,5 @@
 """Remember which queue each task was published to and what each worker consumes from; events don't name queues."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from itertools import islice

@@ -1,7 +1,5 @@
 """Record what one worker receives from RabbitMQ and answers, with RabbitMQ's own verbs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partialmethod
 

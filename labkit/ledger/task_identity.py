@@ -7,8 +7,6 @@ the first one published is taken to be the first one delivered, because nothing 
 correct, but the labels may be swapped.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Sequence

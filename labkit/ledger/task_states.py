@@ -8,8 +8,6 @@ them by its number, which is the channel's delivery tag and begins again with ev
 means the worker's oldest delivery of that task.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from labkit.ledger.event_log import Columns

@@ -3,8 +3,6 @@
 No other code adds up prefetch counts. ``tests/tap/test_generated_limits.py`` checks these rules against RabbitMQ.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from math import inf

@@ -1,7 +1,5 @@
 """Keep what one worker holds and has done, as far as that is seen, and turn its deliveries into attempts at tasks."""
 
-from __future__ import annotations
-
 import heapq
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Describe one worker of a run: who it was, and which settings were in force."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
 from typing import Any, Literal, NamedTuple

@@ -1,7 +1,5 @@
 """Record when a notebook's answers were given, so that ``labkit report`` can tell whether the file has them all."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import time

@@ -1,7 +1,5 @@
 """Show a question: with widgets for its answer in a notebook, and as text elsewhere."""
 
-from __future__ import annotations
-
 import functools
 import html
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Make colored cards, the boxes in which a lesson shows questions, results and hints."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Sequence
 from dataclasses import dataclass

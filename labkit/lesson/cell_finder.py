@@ -4,8 +4,6 @@ JupyterLab sends the cell's id. VS Code sends a URI instead, along with the cell
 the id. nbconvert, nbclient and papermill send only the source, but they run the cells in order.
 """
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Remember which run of which cell produced each variable, so that a lesson never reports a stale result."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 

@@ -6,8 +6,6 @@ gets it anew when it is run again. A cell whose inputs are missing or stale is n
 the learner has changed.
 """
 
-from __future__ import annotations
-
 import html
 import os
 import re

@@ -1,7 +1,5 @@
 """Find the global variables that a cell reads and assigns."""
 
-from __future__ import annotations
-
 import ast
 import re
 import symtable

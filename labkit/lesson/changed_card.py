@@ -1,7 +1,5 @@
 """Show the card that tells the learner what happened in their own version of an experiment."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Sequence
 

@@ -3,8 +3,6 @@
 A change is a phrase that completes "You …", such as "changed worker.py".
 """
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import traceback

@@ -1,7 +1,5 @@
 """Check what a lesson claims against what was measured."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Save a program whose cell was edited but not run, so that a check grades the code that is on the screen."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from labkit.base.notebook import in_notebook

@@ -1,7 +1,5 @@
 """Delete the files that a lesson's programs produce, such as a database, so that an experiment starts afresh."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

@@ -5,8 +5,6 @@ the notebook's metadata, and ``cell_requests.js`` sends them along with every ce
 therefore has none.
 """
 
-from __future__ import annotations
-
 import html
 import json
 from typing import Any

@@ -11,8 +11,6 @@ nbclient and papermill save the programs in their working directory instead of n
 ``worker_03.py`` are ignored; only earlier releases wrote them.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

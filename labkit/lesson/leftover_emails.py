@@ -4,8 +4,6 @@ Every producer starts at email 1, so leftovers would look like duplicates to the
 create those queues, so it only counts their messages.
 """
 
-from __future__ import annotations
-
 from pika.exceptions import AMQPError
 
 from labkit import brokers

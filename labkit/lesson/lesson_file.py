@@ -1,7 +1,5 @@
 """Find the lesson that a cell belongs to, and the cell's section, in the notebook's file."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Ask the learner to find something in RabbitMQ's management UI, and check the answer against the broker."""
 
-from __future__ import annotations
-
 import html
 import os
 import re

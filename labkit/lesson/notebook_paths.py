@@ -1,7 +1,5 @@
 """List the files that may be the notebook of this kernel. Only some front ends say which one it is."""
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Mapping

@@ -7,8 +7,6 @@ The teacher's page answers a vote with direct reply-to, so learners need no queu
 https://www.rabbitmq.com/docs/direct-reply-to
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import secrets

@@ -1,7 +1,5 @@
 """Write the line below a prediction: the learner's answer, whether the class has counted it, and what to do next."""
 
-from __future__ import annotations
-
 import html
 import threading
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Ask for a prediction before a run, and show it beside the outcome: with widgets in a notebook, else as text."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Write a program's file, remember which cell wrote it, and back up the edits that were made to the file itself."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 from dataclasses import dataclass

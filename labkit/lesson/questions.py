@@ -1,7 +1,5 @@
 """Ask questions with one right answer, to be answered with a click."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Offer to restart RabbitMQ below a cell that failed while the lab's own broker was down."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 from typing import Any
 

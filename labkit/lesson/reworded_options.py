@@ -1,7 +1,5 @@
 """Find the option that stands for an outcome after a teacher has reworded one of the lab's predictions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

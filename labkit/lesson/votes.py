@@ -15,8 +15,6 @@ While the broker is down, ``labkit.lesson.outbox`` keeps the answers, with exerc
 that exercise again. If the broker fails during a check, the learner sees an error and the answer isn't graded.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

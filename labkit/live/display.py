@@ -4,8 +4,6 @@ When a live view in a notebook ends, a player that needs no kernel takes the wid
 be replayed in a saved notebook.
 """
 
-from __future__ import annotations
-
 import functools
 import html
 import json

@@ -1,7 +1,5 @@
 """Show an experiment that never ends in the usual picture, without keeping a film of it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any, NamedTuple

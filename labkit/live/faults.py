@@ -1,7 +1,5 @@
 """Offer faults as buttons in the picture of an experiment or a race."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Read the picture's scripts and style sheet from the folder ``front``."""
 
-from __future__ import annotations
-
 import functools
 import re
 from pathlib import Path

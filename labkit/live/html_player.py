@@ -1,7 +1,5 @@
 """Write a run as HTML that plays in a browser, without a kernel or a network; without scripts it shows text."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import html

@@ -1,7 +1,5 @@
 """Show the load chart live: it scrolls as the management API reports. ``front/loads_chart.js`` draws it."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Show a lab live: a thread reads the ledger a dozen times a second and draws; the experiment never waits for it."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Play a finished run: faster or slower, paused, or one event at a time."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterable

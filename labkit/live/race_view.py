@@ -1,7 +1,5 @@
 """Show races in a widget that is part of another one, such as the playground."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterable

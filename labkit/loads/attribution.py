@@ -5,8 +5,6 @@ can include an earlier run's messages, and they start over after a restart. The 
 the API reported: no number is taken from it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@ RabbitMQ collects each channel's counts at intervals, and adds them to whichever
 last deliveries of one run can show up in the next, even if the queue or its virtual host was deleted in between.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 import uuid

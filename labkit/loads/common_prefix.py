@@ -1,7 +1,5 @@
 """Find what several names start with. Python 3.15 deprecates ``os.path.commonprefix``, which did this."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 

@@ -1,7 +1,5 @@
 """Describe a number of messages over time, and how much is known about its peak."""
 
-from __future__ import annotations
-
 import itertools
 import statistics
 from collections.abc import Iterable, Sequence

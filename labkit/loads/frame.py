@@ -1,7 +1,5 @@
 """Lay out the management API's samples as a table, with the same numbers and gaps as the load chart."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Find the tasks that moved from workers that disconnected to those that stayed, from the API's totals."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from labkit.loads.load import Load, total

@@ -1,7 +1,5 @@
 """Divide loads into the levels that a heat map tells apart by color."""
 
-from __future__ import annotations
-
 import bisect
 import itertools
 from collections.abc import Sequence

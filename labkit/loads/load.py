@@ -4,8 +4,6 @@ RabbitMQ counts by channel, and its counts vanish with the channel; a worker tha
 queue's counts begin again at zero, too, after a restart of the broker.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Keep what the broker counted in a run: samples on the way, and the final counts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any

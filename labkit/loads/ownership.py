@@ -4,8 +4,6 @@ A queue is *shared* if it ever delivered to two workers at once. Otherwise, it i
 consumer, even after that worker has left. A worker that never has company has no own queue, just the queue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Find the patterns in a run's load that the API's numbers prove, however late and however coarse they are."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Literal, NamedTuple
 

@@ -10,8 +10,6 @@ prefetch limit. A peak is exact if the API reported a load as high as that bound
 checks the results against the record of what really happened.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Sequence
 from typing import NamedTuple

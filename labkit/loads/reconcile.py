@@ -1,7 +1,5 @@
 """Compare the broker's counts with the ledger: do they agree, and if not, by how much and why?"""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Choose the rows of a load chart, still or live: the queues that aren't one worker's own, and then the workers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

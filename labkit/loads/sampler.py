@@ -7,8 +7,6 @@ The counts lag behind, and a channel's counts vanish with the channel. So the sa
 channels, and waits at the end until the counts have settled.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping

@@ -1,7 +1,5 @@
 """Hold the broker's counts as plain data, from which series, tables and charts are built."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ those zeros must not be mistaken for an idle worker or an empty queue. Neither m
 for a moment after the first task.
 """
 
-from __future__ import annotations
-
 import bisect
 import itertools
 import math

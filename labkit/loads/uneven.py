@@ -4,8 +4,6 @@ The two workers must consume from the same queue, or from sibling queues. The AP
 processes at once, so this says where the messages were, and leaves open whether they had to wait there.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

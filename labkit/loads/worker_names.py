@@ -3,8 +3,6 @@
 A consumer tag or a connection name is only a label: a connection can have several, and two connections can share one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Send JSON to RabbitMQ's management API, and turn its refusals and failures into errors that say what to do."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any

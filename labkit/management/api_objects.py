@@ -6,8 +6,6 @@ or empty.
 Listings only request the columns that ``read`` looks up in an empty row, so it must look them all up in that case.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Send HTTP requests to the broker."""
 
-from __future__ import annotations
-
 import ipaddress
 import time
 from dataclasses import dataclass

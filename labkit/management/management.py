@@ -4,8 +4,6 @@ It handles the API's traps: names that must be quoted, listings that come in pag
 being listed, and brokers that collect no metrics. The reference: https://www.rabbitmq.com/docs/http-api-reference
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 https://www.rabbitmq.com/docs/policies#how-policies-work
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Any

@@ -6,8 +6,6 @@ user. A metric that this version of RabbitMQ does not know is not an error: it i
 https://www.rabbitmq.com/docs/prometheus
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence

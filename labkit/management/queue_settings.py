@@ -4,8 +4,6 @@ The rules are those of ``rabbit_amqqueue_process.erl`` and ``rabbit_quorum_queue
 that 3.13 applies a policy's ``expires`` to a quorum queue even if the argument is lower.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 LIMITS = ("max-length", "max-length-bytes", "message-ttl", "expires", "delivery-limit", "consumer-timeout")

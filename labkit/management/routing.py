@@ -1,7 +1,5 @@
 """Which bindings of an exchange take a message. https://www.rabbitmq.com/docs/exchanges"""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

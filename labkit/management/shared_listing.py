@@ -1,7 +1,5 @@
 """Let several threads share one answer of the management API, instead of each asking for the same listing."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -4,8 +4,6 @@ It is read from the management API, which knows arguments and policies, and kept
 https://www.rabbitmq.com/docs/exchanges, https://www.rabbitmq.com/docs/dlx#routing
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The experiments in which Ada crashes: automatic acks (lesson 02) and the timing of a manual ack (lesson 03)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from labkit.lab import Lab

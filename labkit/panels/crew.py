@@ -4,8 +4,6 @@ RabbitMQ fixes a consumer's prefetch count and acknowledgement mode when it subs
 get new ones. The workers don't reconnect on their own either: after an outage, the panel first checks what survived.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 

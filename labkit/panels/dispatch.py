@@ -1,7 +1,5 @@
 """The experiments about which worker gets which task: round-robin (lesson 01) and prefetch (lesson 05)."""
 
-from __future__ import annotations
-
 from itertools import cycle, islice
 
 from labkit.lab import Lab

@@ -1,7 +1,5 @@
 """Define what a panel is made of: its settings, its questions, and the function that runs it on the broker."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

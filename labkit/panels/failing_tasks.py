@@ -1,7 +1,5 @@
 """The experiments with a task that fails: how a worker answers (lesson 03b) and delivery limits (lesson 06)."""
 
-from __future__ import annotations
-
 import threading
 import time
 from typing import Any

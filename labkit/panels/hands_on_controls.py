@@ -1,7 +1,5 @@
 """Describe the hands-on panel's buttons as plain data, which ``live/front/hands_on.js`` draws."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any
 

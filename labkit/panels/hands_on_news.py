@@ -1,7 +1,5 @@
 """Say in one sentence what the latest click in the hands-on panel did. Each stays true until the next click."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.base.words import plural, prefetch_limit

@@ -4,8 +4,6 @@ The panel is either on, with a ``Workbench`` on the broker and a thread that dra
 when a browser first shows it and at every click, and off when no browser shows it anymore.
 """
 
-from __future__ import annotations
-
 import atexit
 import json
 import threading

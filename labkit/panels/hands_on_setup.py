@@ -1,7 +1,5 @@
 """Define what the hands-on panel offers: its tasks, its settings, and its two editions."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Write the HTML for a panel's questions, results and charts; the widget and reports share it."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Sequence
 from dataclasses import replace

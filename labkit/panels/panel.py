@@ -1,7 +1,5 @@
 """The widget: the settings at the top, then the result and the picture, then the questions next to a chart."""
 
-from __future__ import annotations
-
 import html
 import threading
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 They take the place of ipywidgets' own controls, which tell a screen reader neither their names nor their values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import anywidget

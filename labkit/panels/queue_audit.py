@@ -1,7 +1,5 @@
 """Compare the tasks that the hands-on panel shows as ready with what RabbitMQ really has in the queue."""
 
-from __future__ import annotations
-
 import time
 from typing import NamedTuple
 

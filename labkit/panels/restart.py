@@ -1,7 +1,5 @@
 """The experiment of lesson 04: publish tasks, restart the broker, and let a worker process whatever is left."""
 
-from __future__ import annotations
-
 from labkit.errors import BrokerError, FeatureRefusedError, QueueMissingError
 from labkit.lab import Lab, survival
 from labkit.ledger import Kind

@@ -4,8 +4,6 @@ That lab has its own virtual host and record, so a run never touches the queues,
 stops when the lesson's experiment ends: when another section starts, a cell is interrupted, or the lab is closed.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from contextlib import nullcontext

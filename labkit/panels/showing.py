@@ -1,7 +1,5 @@
 """Show a panel in a notebook, and its questions wherever there is no kernel."""
 
-from __future__ import annotations
-
 import functools
 import html
 import threading

@@ -1,7 +1,5 @@
 """Carry out the hands-on panel's clicks on a real broker, in a lab of its own, until the panel is closed."""
 
-from __future__ import annotations
-
 import secrets
 import threading
 from collections.abc import Callable

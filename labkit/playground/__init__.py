@@ -4,8 +4,6 @@ Call ``show()`` to display the playground in a notebook, or run ``python3 -m lab
 page. ``Playground`` runs the same comparisons from code, and ``happen`` schedules a fault in any experiment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from labkit.compare import Scenario, Strategy, load_course

@@ -1,7 +1,5 @@
 """Write the lines at the top of the page: the question before a run, and the verdict after it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

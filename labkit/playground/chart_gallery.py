@@ -1,7 +1,5 @@
 """Draw the charts of a comparison for the page, and turn them into files to download."""
 
-from __future__ import annotations
-
 import html
 import re
 from typing import NamedTuple

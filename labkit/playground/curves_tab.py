@@ -1,7 +1,5 @@
 """The Curves tab: run a study of the page's current setup in the background, and hold its chart."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Name the faults that the page offers for each kind of worker."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from labkit.compare.fault_injection.fault_targets import THREAD_ACTIONS

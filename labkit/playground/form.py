@@ -1,7 +1,5 @@
 """Hold what has been picked and typed on the page, and turn it into ``Settings``."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The largest race that the playground runs, and the errors for a larger one."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

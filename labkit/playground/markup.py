@@ -1,7 +1,5 @@
 """Render the page as HTML from the templates in ``front``, which escape everything that they insert."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Offer to simulate a comparison that is too large to race."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from labkit.base.words import plural

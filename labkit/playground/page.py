@@ -5,8 +5,6 @@ checked only when Run is first pressed. Switching from a scenario to another wor
 keeps its workers and latency. On the standalone page, the settings survive a reload.
 """
 
-from __future__ import annotations
-
 import html
 import json
 import threading

@@ -1,7 +1,5 @@
 """Keep track of the strategies that are picked on the page, and of what has been typed into their settings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import Field, dataclass, field, fields
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Run a comparison in the background, inject faults along the way, and save, load or replay its results."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

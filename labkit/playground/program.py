@@ -1,7 +1,5 @@
 """Write the Python program that runs the same comparison as the playground."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

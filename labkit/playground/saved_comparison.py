@@ -1,7 +1,5 @@
 """Save a comparison to a folder, together with its settings and its program, and load it again."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Schedule a fault for every run in a block of code, or for just one of them."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from dataclasses import dataclass, replace

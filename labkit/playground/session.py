@@ -1,7 +1,5 @@
 """Run one comparison in an open lab, and inject faults into it by hand."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Describe a comparison in the playground, and check it before anything runs."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace

@@ -1,7 +1,5 @@
 """Connect the page to the browser; ``front/widget.js`` is the other end."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any

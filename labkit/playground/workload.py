@@ -1,7 +1,5 @@
 """Make the playground's tasks from a scenario, a ready-made workload, typed costs or an uploaded file."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 from collections.abc import Mapping

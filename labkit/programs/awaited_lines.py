@@ -4,8 +4,6 @@ Only the progress lines of the course's own programs have a known meaning, so on
 Any other text may still come, and gets at most a warning.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Decide how a program reaches the broker, and put that address into its environment variables."""
 
-from __future__ import annotations
-
 import os
 from urllib.parse import quote
 

@@ -1,7 +1,5 @@
 """Read from a script's code whether a running callback has any work left after a line, such as its ack."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import re

@@ -3,8 +3,6 @@
 A mistake is only named when there is evidence of it. Time alone is never evidence, because a task can take any time.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import math

@@ -1,7 +1,5 @@
 """Say how to fix a declaration that RabbitMQ refused with "inequivalent arg", from the values in its reply."""
 
-from __future__ import annotations
-
 import re
 
 _VALUE = r"none|(?:the value )?'.*?'(?: of type '\w+')?"

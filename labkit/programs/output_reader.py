@@ -1,7 +1,5 @@
 """Keep the end of what a program prints, without its secrets."""
 
-from __future__ import annotations
-
 import os
 import selectors
 import sys

@@ -1,7 +1,5 @@
 """Read what the probe inside a program has reported."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections import Counter, deque

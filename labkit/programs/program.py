@@ -1,7 +1,5 @@
 """Run any program as a child process that can be killed, stopped and frozen: a learner's worker, for example."""
 
-from __future__ import annotations
-
 import functools
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Record what the lab does to the programs of an experiment, and how they exit, which their traffic doesn't show."""
 
-from __future__ import annotations
-
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.notices import NORMAL_EXIT, NoticeKind

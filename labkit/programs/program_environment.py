@@ -1,7 +1,5 @@
 """The environment variables with which the lab starts a program: where the broker is, and how to print."""
 
-from __future__ import annotations
-
 import os
 from urllib.parse import quote
 

@@ -13,8 +13,6 @@ children that it left behind. Only a child that makes a session of its own (a da
 Windows has neither these signals nor such groups; ``program_windows`` imitates them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

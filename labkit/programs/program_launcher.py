@@ -1,7 +1,5 @@
 """Worker processes, and any other programs, for as long as an experiment lasts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

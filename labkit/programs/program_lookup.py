@@ -4,8 +4,6 @@ On Windows, "python" and "python3" both mean the ``python`` on the PATH. If ther
 Store shortcut, the lab uses its own Python.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Describe what an experiment's programs did that the ledger has no event for. Their output is never quoted."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """Keep track of the probes in an experiment's programs, and warn about the mistakes that they find."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Keep track of an experiment's programs, and of the names that they and its worker threads have."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.base import checks

@@ -1,7 +1,5 @@
 """Start copies of ``labkit worker`` or of any other command, each as a process with a name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path

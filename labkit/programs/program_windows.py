@@ -12,8 +12,6 @@ codes are the same as on Linux: -9 after SIGKILL and, for Python without a handl
 SIGINT.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

@@ -1,7 +1,5 @@
 """Notice that an experiment's workers reject every task."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.programs.diagnosis import Diagnosis, with_advice

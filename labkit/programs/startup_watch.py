@@ -1,7 +1,5 @@
 """Wait until new programs are at work, and explain why if they never get there."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from labkit.base.log import ignoring

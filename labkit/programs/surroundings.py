@@ -1,7 +1,5 @@
 """What an experiment's programs need from the lab that starts them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Protocol

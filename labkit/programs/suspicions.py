@@ -1,7 +1,5 @@
 """Hold back a finding about a program until it has lasted for a while, and show a warning only once."""
 
-from __future__ import annotations
-
 import html
 import time
 from collections.abc import Hashable

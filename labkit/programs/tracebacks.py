@@ -1,7 +1,5 @@
 """Find the traceback in what a Python program printed, and reduce it to the program's own lines."""
 
-from __future__ import annotations
-
 import re
 import sysconfig
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ before the traffic that follows from it, so reading the reports just before reco
 docs/own-system/tap.md says when a task counts as processed, failed or acknowledged early.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter, defaultdict, deque

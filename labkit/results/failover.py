@@ -1,7 +1,5 @@
 """Measure how long a queue had no leader, as its publishers felt it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """A finding: something that a record shows, with its numbers, apart from the words for it."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 
 

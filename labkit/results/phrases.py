@@ -1,7 +1,5 @@
 """Format the names and times that appear in sentences about runs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.base.words import called, duration, plain, some

@@ -1,7 +1,5 @@
 """Render rows as a table: as text for a terminal, or as HTML for a notebook."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Tables that show which worker received which task, and what happened to it."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Give RabbitMQ a path without special characters, whatever the checkout's directory is called."""
 
-from __future__ import annotations
-
 import ctypes
 import hashlib
 import os

@@ -8,8 +8,6 @@ is made again. A ``.venv`` without a stamp is the user's. The lab uses it if the
 and otherwise keeps it under another name.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import importlib

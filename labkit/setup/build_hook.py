@@ -1,7 +1,5 @@
 """A hook for Hatchling that makes ``pip install -e .`` work where Python skips ``.pth`` files."""
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from pathlib import Path

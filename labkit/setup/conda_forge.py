@@ -1,7 +1,5 @@
 """Download programs from conda-forge, without root and without conda. Standard library only."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 It prints lines that start with PROGRESS, and if it fails, one that starts with FAILURE.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

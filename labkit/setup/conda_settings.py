@@ -3,8 +3,6 @@
 https://docs.conda.io/projects/conda/en/stable/user-guide/configuration/use-condarc.html
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Ask before anything is installed outside the lab's folder. Standard library only."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -3,8 +3,6 @@
 A course is a teacher's folder of notebooks. Without one, the lab uses its own lessons.
 """
 
-from __future__ import annotations
-
 import codecs
 import json
 import os

@@ -4,8 +4,6 @@ This needs no root, leaves the system as it is, and takes a third of the time of
 set-up scripts prepare a broker for the whole machine, which the lab does not use. apt checks signatures and hashes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

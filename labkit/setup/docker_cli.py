@@ -1,7 +1,5 @@
 """Run Docker's command line, and raise errors that say what is wrong with the engine. Standard library only."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Say what to do about a failed download, as far as the evidence shows its cause. Standard library only."""
 
-from __future__ import annotations
-
 import re
 
 NO_NETWORK = re.compile(

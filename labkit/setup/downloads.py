@@ -1,7 +1,5 @@
 """Find the programs that the lab has downloaded, in its own state folder or in a shared one. Standard library only."""
 
-from __future__ import annotations
-
 import os
 import re
 import stat

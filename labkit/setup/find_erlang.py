@@ -1,7 +1,5 @@
 """Find the Erlang that an installed RabbitMQ runs on, and Erlang's other programs. Standard library only."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Find the RabbitMQ that a private node runs, and its Erlang. Standard library only."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

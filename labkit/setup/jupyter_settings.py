@@ -1,7 +1,5 @@
 """The configuration of every JupyterLab that the lab starts: a learner's own, and those of a class."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from urllib.parse import quote
 

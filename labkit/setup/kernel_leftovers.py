@@ -4,8 +4,6 @@ A kernel normally cleans up after itself, but not if it crashes or has to be kil
 parent by then, so they're recognized by the environment that they inherited.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

@@ -7,8 +7,6 @@ Until they are reset, edited copies from early releases may have hard-coded outc
 cells, which VS Code shows expanded.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -4,8 +4,6 @@ RabbitMQ can't downgrade, and it upgrades only one step at a time: https://www.r
 Standard library only.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

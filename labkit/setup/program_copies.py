@@ -3,8 +3,6 @@
 For the lab's own lessons, these are the production programs. Standard library only.
 """
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

@@ -15,8 +15,6 @@ conda-forge has no RabbitMQ for Windows, so there the lab prints commands for Ch
 starts a Windows service on port 5672, which moves the lab's node to other ports.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -4,8 +4,6 @@ Every required package has a wheel for Python 3.10 and 3.15 on Linux (x86-64 and
 Apple silicon Macs, and Windows x64. This was checked by resolving the requirements with uv, not by installing them.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import importlib.util

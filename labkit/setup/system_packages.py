@@ -4,8 +4,6 @@ This uses the platform's package manager, with the user's consent. If it cannot 
 type.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

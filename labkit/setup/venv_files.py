@@ -1,7 +1,5 @@
 """Write the lab's own files into ``.venv``, so that it works in any editor. Standard library only."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

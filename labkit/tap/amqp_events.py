@@ -1,7 +1,5 @@
 """Define what can happen on an AMQP connection, as the tap reports it: an event for each method that matters."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple

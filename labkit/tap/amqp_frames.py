@@ -3,8 +3,6 @@
 https://www.rabbitmq.com/resources/specs/amqp0-9-1.pdf, section 4.2
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -4,8 +4,6 @@ A retry is a new message: its body, its headers and even its id may differ from 
 taskiq keep a task id of their own in it. For other messages, the id and the body without its retry fields have to do.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Hashable, Mapping

@@ -3,8 +3,6 @@
 Nothing is dropped or reordered: what is held is sent when the fault is over.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Delivery tags and confirms are counted per channel, as AMQP does.
 """
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Understand the bytes that pass on one connection, and record what they mean."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

@@ -4,8 +4,6 @@ Each copy that an exchange routes to a queue is a separate task, labeled by its 
 ``job_id``. Whatever happens inside a transaction counts only when the transaction commits.
 """
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections import deque

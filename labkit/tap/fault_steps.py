@@ -1,7 +1,5 @@
 """Check the faults that are scheduled, and note those that were injected."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from labkit.base import checks

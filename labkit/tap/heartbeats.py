@@ -6,8 +6,6 @@ that was silent for less than that lost its connection for some other reason. ht
 A broker that crashes just before it would have dropped the client looks the same.
 """
 
-from __future__ import annotations
-
 MISSED_HEARTBEATS = "missed heartbeats"  # begins the reason of such a closure
 MIN_SILENT_TIMEOUTS = 2
 MAX_SILENT_TIMEOUTS = 3

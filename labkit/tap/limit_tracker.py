@@ -4,8 +4,6 @@ A consumer keeps the count that was set when it subscribed. A channel-wide limit
 and the next per-consumer call removes it. RabbitMQ 4.3 treats a channel-wide call as a per-consumer one by default.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

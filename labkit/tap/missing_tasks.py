@@ -8,8 +8,6 @@ A task only counts as lost if the tap saw its queue being purged or deleted. Cli
 tasks, and ``Lab.finish`` asks the broker how many they acknowledged.
 """
 
-from __future__ import annotations
-
 import copy
 import threading
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Find the program of a client whose connection has no name, by the port that it connects from."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Turn the frames of one connection, in the order in which they pass, into events. It has no socket."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 

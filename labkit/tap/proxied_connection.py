@@ -1,7 +1,5 @@
 """Forward one connection between a client and the broker, with the faults that it is to have."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import socket

@@ -1,7 +1,5 @@
 """The event loop of a proxy, which behaves the same on every system."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

@@ -1,7 +1,5 @@
 """Hold back each request of a client until it's certain that it touches nobody else's queue."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping

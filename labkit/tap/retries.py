@@ -6,8 +6,6 @@ to take a route that retries take. The further the publish is from the delivery,
 docs/own-system/tap.md lists the retries that are recognized.
 """
 
-from __future__ import annotations
-
 import time
 from collections import OrderedDict
 from collections.abc import Hashable, Iterator

@@ -1,7 +1,5 @@
 """Give any AMQP 0-9-1 client an address where a ledger records what it does, and where faults can strike it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

@@ -1,7 +1,5 @@
 """Show a connection through the tap as it is now, and the address that leads a client there."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 from typing import Any

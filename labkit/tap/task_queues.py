@@ -4,8 +4,6 @@ By default, exclusive queues, server-named queues, auto-delete reply queues and 
 Selecting a dramatiq queue such as ``default`` also selects its delay queue, ``default.DQ``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
 

@@ -1,7 +1,5 @@
 """Listen on loopback, in a thread, and forward every connection to the broker."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import ssl

@@ -3,8 +3,6 @@
 It has no socket and no thread; ``connection_recorder`` does the same for a single connection.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import time

@@ -23,8 +23,6 @@ Example:
     [5.0, 1.0, 5.0, 1.0]
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from labkit.tasks.poisson_arrivals import poisson

@@ -4,8 +4,6 @@ Messages may come from any client. A task that cannot be done raises a TaskError
 ``labkit.tasks`` describes the bodies.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,7 +1,5 @@
 """Let a generated workload remember its options, so that a comparison can generate it again with other ones."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 from collections.abc import Callable, Mapping

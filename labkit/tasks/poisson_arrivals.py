@@ -1,7 +1,5 @@
 """Generate the workload of queueing theory: random arrivals, at a rate that keeps the workers partly busy."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from random import Random

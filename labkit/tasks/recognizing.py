@@ -1,7 +1,5 @@
 """Tell a task from another system's message, for a worker on a queue that may be somebody else's."""
 
-from __future__ import annotations
-
 import re
 
 from labkit.errors import TaskError

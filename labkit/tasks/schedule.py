@@ -1,7 +1,5 @@
 """Compute how long a workload takes without a broker, to compare real runs with."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from heapq import heapreplace

@@ -1,7 +1,5 @@
 """A task: one piece of work and the message that carries it, text or JSON."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass

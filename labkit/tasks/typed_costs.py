@@ -3,8 +3,6 @@
 A list can have up to 100,000 tasks of 0 to 86,400 dots each, separated by commas, spaces, semicolons or line breaks.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Parse durations as people type them, alone ("25ms", "1m30s") or in a list ("2s, 500ms", "10 x 1.5 s")."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import re

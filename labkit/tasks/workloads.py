@@ -1,7 +1,5 @@
 """Functions that make workloads (lists of tasks), and ``WORKLOADS``, the table of them with their options."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from random import Random

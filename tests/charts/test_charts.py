@@ -1,7 +1,5 @@
 """The charts show the data in bars, in numbers and in a sentence, and no text is cut off."""
 
-from __future__ import annotations
-
 import base64
 import html
 import io

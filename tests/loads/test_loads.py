@@ -1,7 +1,5 @@
 """What the broker counted for every worker, and how that is compared with the ledger."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

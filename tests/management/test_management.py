@@ -1,7 +1,5 @@
 """The management API: what it answers, and how it fails."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import uuid

@@ -1,7 +1,5 @@
 """The management API of other servers, of nodes that fail, and of none."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socket

@@ -1,7 +1,5 @@
 """Which part of the package may import what; `labkit test --all` also runs import-linter, mypy and ruff."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

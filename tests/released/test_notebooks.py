@@ -10,6 +10,7 @@ import sys
 import nbformat
 import pika
 import pytest
+from labkit.compat.lesson_10 import _raise_closures_once
 from pika.exceptions import ChannelClosedByBroker
 from support.notebooks import kernels
 from support.notebooks.cell_log import run_from_top_to_bottom
@@ -18,7 +19,6 @@ from support.notebooks.lesson_checks import check_options, skip_unless_possible
 from support.project.releases import RELEASE, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
-from labkit.compat.lesson_10 import _raise_closures_once
 from labkit.exercises import lesson_10
 from labkit.lesson.lesson_file import HEADING, lesson_in
 from labkit.teaching.course.originals import as_original, experiment_digest

@@ -1,7 +1,5 @@
 """The one way in which a test waits: for a condition, never for a fixed time."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar

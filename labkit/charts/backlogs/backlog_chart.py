@@ -1,7 +1,5 @@
 """``backlog``: show the ready and the unacknowledged messages of a queue over time, or compare several runs."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Count the unfinished tasks of several runs over time, and say how the runs differ."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 from operator import attrgetter

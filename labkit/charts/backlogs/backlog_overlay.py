@@ -1,7 +1,5 @@
 """Draw the backlogs of several runs on one set of axes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

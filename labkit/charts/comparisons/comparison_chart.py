@@ -1,7 +1,5 @@
 """``comparison``: show a comparison's verdict, with a row for each strategy and a column for each measure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple, TypeAlias

@@ -1,7 +1,5 @@
 """Choose the columns of a comparison chart, and work out the bars and labels in each."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import product

@@ -1,7 +1,5 @@
 """``comparison_charts``: offer every chart of a comparison, to be drawn when it is needed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

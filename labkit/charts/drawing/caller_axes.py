@@ -4,8 +4,6 @@ The legend and the notes go inside the axes, above the data. The room around the
 was placed there could be cut off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import product
 from typing import Any, cast

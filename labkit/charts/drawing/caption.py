@@ -1,7 +1,5 @@
 """Word the caption below a chart: the setup that caused the result, and the source of the numbers."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

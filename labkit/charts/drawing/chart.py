@@ -4,8 +4,6 @@ matplotlib's constrained layout finds the room for names, labels and keys. A cha
 wide, no letter smaller than 14 points. Only ``show`` uses pyplot, so a chart doesn't affect the user's own figures.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import html

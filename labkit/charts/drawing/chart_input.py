@@ -1,7 +1,5 @@
 """Accept what a chart is given: a run, a ledger, loads, or several of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Protocol, TypeAlias
 

@@ -4,8 +4,6 @@ The animation (``live/front/picture.css``) and the delivery table (``results/tab
 tests check that their colors agree with it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import Any

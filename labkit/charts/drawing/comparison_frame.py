@@ -1,7 +1,5 @@
 """Give the charts of a comparison what they share: their input, their size, and the caption at the bottom."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Label lines in a column to the right of their ends, and keep lines that coincide identifiable."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import accumulate, pairwise
 from typing import Any, NamedTuple

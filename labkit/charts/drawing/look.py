@@ -4,8 +4,6 @@ Charts are designed for 14-point text on white, and their lengths are inches at 
 lengths along with the text, and replaces the colors that depend on the background.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field

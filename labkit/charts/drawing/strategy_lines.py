@@ -1,7 +1,5 @@
 """Give each strategy a color and a dash pattern of its own, the same in every chart of a comparison or a study."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain, cycle, product
 from typing import Any

@@ -1,7 +1,5 @@
 """Check a chart's ``ax``, ``title`` and ``figsize``, and draw the chart where they say."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, ValuesView
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias, TypeVar

@@ -1,7 +1,5 @@
 """Measure text, and wrap or shorten it to the room that there is. Sizes are in points, widths in inches."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Label a time axis in the workload's own units, which differ from real time after a speed-up."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import NamedTuple

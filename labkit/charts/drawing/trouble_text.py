@@ -1,7 +1,5 @@
 """Describe outages, disconnects and pauses, in the words that timelines and backlog charts share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from labkit.base.words import some

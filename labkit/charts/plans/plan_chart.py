@@ -1,7 +1,5 @@
 """``plan``: show how long tasks wait with each setting, and hour by hour with the best one."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 

@@ -1,7 +1,5 @@
 """Draw a plan of strategies: the chart of a race, with the recommendation as its title and the workers needed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Protocol, runtime_checkable

@@ -1,7 +1,5 @@
 """``amounts``: compare a few measured numbers; every measurement is a dot on the lower half of its bar."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from statistics import median
 from typing import Any

@@ -1,7 +1,5 @@
 """``detection``: show for each failure when it happened, when a metric showed it, and when the alert was raised."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.ticker import MaxNLocator

@@ -1,7 +1,5 @@
 """``effects``: show how often each effect of each job exists; once is right."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

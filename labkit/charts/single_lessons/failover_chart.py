@@ -1,7 +1,5 @@
 """``failover``: show which node led a queue, and how long the queue had no leader."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from labkit.base.words import duration, listed, plural

@@ -1,7 +1,5 @@
 """``limits``: show after how many deliveries a message leaves its queue, by how it is given back and by version."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from labkit.base import checks

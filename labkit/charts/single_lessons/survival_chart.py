@@ -1,7 +1,5 @@
 """``survival``: show which messages survived a restart or a crash of the broker, by the kind of queue and message."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

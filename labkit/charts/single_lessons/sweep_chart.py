@@ -1,7 +1,5 @@
 """``sweep``: show both sides of a trade-off, with one bar for each prefetch."""
 
-from __future__ import annotations
-
 from labkit.base.words import duration, listed, natural
 from labkit.charts.drawing.chart import WIDTH, Chart, Style
 from labkit.charts.drawing.colours import INK, NEUTRAL

@@ -1,7 +1,5 @@
 """``curves``: show when each strategy wins, with one line per strategy across the values of a setting."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Lay out the timelines of all strategies on one time axis: a band for each strategy, with a row for each worker."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Show when the workers of a scaled run were starting and running, in the same way in every chart."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

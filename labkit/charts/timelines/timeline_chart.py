@@ -1,7 +1,5 @@
 """``timeline``: show which worker worked on what, and when, with a row for each worker and a bar for each task."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import overload

@@ -1,7 +1,5 @@
 """Word the title of a comparison's timeline from what it draws: who was busy or idle, and when the work ended."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

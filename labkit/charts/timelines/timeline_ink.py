@@ -5,8 +5,6 @@ time. Outlines and minimum widths can change only a few percent of a row. In a d
 tasks, so that only a long task is a plain stretch of color.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Build the key of a timeline, with an entry for each kind of bar and mark that needs one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Write the text in a timeline's rows: tasks' numbers on the bars, and what went wrong beside or below them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any

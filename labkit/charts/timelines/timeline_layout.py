@@ -1,7 +1,5 @@
 """Place the rows of a timeline: a row for each worker, with a lane for each task that it can process in parallel."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

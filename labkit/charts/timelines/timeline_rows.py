@@ -1,7 +1,5 @@
 """Draw the rows of every timeline: the workers' bars, and the marks of pauses, crashes, closures and outages."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections import defaultdict

@@ -4,8 +4,6 @@ A strong bar is work. Of a foreign worker a pale bar is a task that it held, and
 over to it. A hatch covers only the foot of a bar, so it tells styles apart without color and leaves the number clear.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any

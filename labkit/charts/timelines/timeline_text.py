@@ -1,7 +1,5 @@
 """Describe a run in words: the title of its timeline, and the sentences that say everything the timeline shows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

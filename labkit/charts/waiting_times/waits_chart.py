@@ -1,7 +1,5 @@
 """``waits``: show how long tasks waited, with one line per strategy from the shortest wait to the longest."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from statistics import median_low

@@ -1,7 +1,5 @@
 """Collect the waits that ``waits`` draws, and put them into words."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Draw each worker's totals in a comparison: the tasks that it finished, or the deliveries that it received."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Show a small team's loads as areas: a row for each queue and worker, in which a message is always equally high."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from dataclasses import replace

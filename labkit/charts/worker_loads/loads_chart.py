@@ -4,8 +4,6 @@
 panels side by side. The title comes from ``loads_findings`` for one run, and from ``loads_contrast`` for several.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Literal, overload
 

@@ -1,7 +1,5 @@
 """Decide what a load chart shows, whatever its form and size: rows, time axis, numbers per run, and caption."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Find what sets the runs of a load chart apart, and word it as a title."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

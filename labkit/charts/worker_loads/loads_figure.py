@@ -4,8 +4,6 @@ The chart is laid out by hand, because the rows depend on the room that is left,
 longer than drawing does.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Say in words what the load over time shows, and when the broker's statistics are too coarse to show it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.base.words import MAX_NAMED, called, duration, listed, plural

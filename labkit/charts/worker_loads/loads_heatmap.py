@@ -3,8 +3,6 @@
 The y-axis counts rows downward, so the first worker's row is between 0 and 1. Other lengths are in inches.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Define the marks that both forms of the load chart use, and draw those that are the same in both."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Draw the rows of one run on matplotlib axes. The y-axis counts a worker's messages, and other lengths are inches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

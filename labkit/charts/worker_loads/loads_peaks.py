@@ -1,7 +1,5 @@
 """Word the workers' peak loads, without claiming that the API saw a peak that it may have missed."""
 
-from __future__ import annotations
-
 from labkit.base.words import plural
 from labkit.loads.curve import Peak
 

@@ -1,7 +1,5 @@
 """Gather what a load chart shows of one run: the API's numbers, and what only the lab's record knows."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from functools import cached_property

@@ -3,8 +3,6 @@
 A message is equally high in every row, and each row is as high as its peak in any run needs.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Work out what a load chart with a scaled run shows from the lab's record: the workers' comings and goings."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable

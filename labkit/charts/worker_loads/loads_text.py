@@ -1,7 +1,5 @@
 """Say in words what the broker counted for every worker."""
 
-from __future__ import annotations
-
 from labkit.base.words import MAX_NAMED, called, listed, plural, some
 from labkit.charts.drawing.chart_input import ChartInput, value_range
 from labkit.loads import Load, Reconciliation, total

@@ -1,7 +1,5 @@
 """Draw each worker's totals as bars, for runs whose load cannot be shown over time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from matplotlib.lines import Line2D

@@ -1,7 +1,5 @@
 """Hold a count for each worker of a run, and say how the counts are spread over the workers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from statistics import fmean
 from typing import NamedTuple

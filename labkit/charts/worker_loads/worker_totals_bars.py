@@ -1,7 +1,5 @@
 """Draw a count for each worker: a row of bars for each strategy, all on one scale."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ A broker that you start this way keeps running after JupyterLab exits. If the br
 'resume' exit with status 3. See docs/setup/brokers.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 from collections.abc import Sequence

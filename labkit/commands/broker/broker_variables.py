@@ -3,8 +3,6 @@
 ``labkit shell`` sets them. ``labkit.setup.venv_hook`` runs this module and reads them from a pipe.
 """
 
-from __future__ import annotations
-
 import json
 import ssl
 import sys

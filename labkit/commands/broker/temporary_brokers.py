@@ -1,7 +1,5 @@
 """Start brokers on which lessons can run unattended, without disturbing the user's own."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ The candidates take turns for several rounds, and each result is the median of t
 minutes, or less than a minute with --quick.
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

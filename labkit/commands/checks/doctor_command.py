@@ -3,8 +3,6 @@
 See docs/setup/troubleshooting.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

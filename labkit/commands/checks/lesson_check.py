@@ -1,7 +1,5 @@
 """Run the core lessons and their self-checks. This is ``labkit test`` for an installed package, which has no tests."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path

@@ -41,8 +41,6 @@ examples:
   labkit test --wine start 02 03b
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import re

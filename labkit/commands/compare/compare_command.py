@@ -13,8 +13,6 @@ For every setting of a strategy or workload, see docs/reference/settings.md.
 An impossible combination or an unusable file gives exit status 2.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping
 from functools import partial

@@ -1,7 +1,5 @@
 """Print the plans, results and listings of ``labkit compare``."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import textwrap

@@ -1,7 +1,5 @@
 """Check and adapt the settings of ``labkit compare`` when the workers run the user's own command."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Turn the options of ``labkit compare`` into the arguments of ``compare``."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Sequence

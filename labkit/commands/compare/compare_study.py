@@ -1,7 +1,5 @@
 """Run ``labkit compare`` with ``--vary`` or ``--seeds``."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import shutil

@@ -1,7 +1,5 @@
 """Parse ``--fault`` and ``--latency``, which make the conditions of a comparison worse."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

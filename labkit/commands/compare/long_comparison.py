@@ -1,7 +1,5 @@
 """Offer the model when ``labkit compare`` would take too long, with commands that the user can paste."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterable

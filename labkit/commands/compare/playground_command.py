@@ -3,8 +3,6 @@
 Ctrl-C works as it does for `labkit start`. See docs/comparing/strategies.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 

@@ -1,7 +1,5 @@
 """The options that `labkit plan` and `labkit compare` share: how to read a file of tasks, and the workers' speeds."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING

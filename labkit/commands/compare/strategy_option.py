@@ -1,7 +1,5 @@
 """Parse ``--strategy``: a ready-made strategy or one from a Python file, with optional settings."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

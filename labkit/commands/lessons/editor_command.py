@@ -5,8 +5,6 @@ RabbitMQ keeps running until you stop it with `labkit broker stop`.
 See docs/setup/installing.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 

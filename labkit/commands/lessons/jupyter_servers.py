@@ -1,7 +1,5 @@
 """Run a JupyterLab for this lab, find those that run, and end those whose launcher was killed."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

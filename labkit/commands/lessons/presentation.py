@@ -7,8 +7,6 @@ returns to the slides; and a double click edits code. The setup cell runs automa
 from a rehearsal stay hidden until their cell runs again.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from urllib.parse import unquote

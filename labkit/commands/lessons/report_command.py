@@ -5,8 +5,6 @@ them and which exercises are solved, and warns if newer answers are missing. A c
 The pages come with an index, and work without a kernel, a broker or a network connection.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import getpass

@@ -3,8 +3,6 @@
 On a JupyterHub, `labkit reset all` gives you the lessons without starting a server.
 """
 
-from __future__ import annotations
-
 import argparse
 
 from labkit.base.progress import say

@@ -4,8 +4,6 @@ The terminals that you open from a lesson in Jupyter are already set up this way
 Use this command in any other terminal.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -4,8 +4,6 @@ Press Ctrl-C to stop. This also stops RabbitMQ, unless it was already running or
 terminal.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import importlib

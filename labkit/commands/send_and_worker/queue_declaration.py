@@ -1,7 +1,5 @@
 """Declare the queue of `send` and `worker` if it does not exist, look it up, and refuse somebody else's."""
 
-from __future__ import annotations
-
 import argparse
 
 from pika.adapters.blocking_connection import BlockingConnection

@@ -4,8 +4,6 @@ On a broker by URL, the default queue is used only if it's missing, or if `send`
 any other queue, name it with --queue.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 from uuid import uuid4

@@ -11,8 +11,6 @@ By default, a task that fails is rejected: it goes to the queue's dead-letter ex
 doesn't have one. With --on-error, 'requeue' puts it back and 'acknowledge' discards it.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import time

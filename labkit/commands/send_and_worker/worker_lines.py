@@ -1,7 +1,5 @@
 """Print what a worker in a terminal does."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys

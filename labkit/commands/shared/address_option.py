@@ -1,7 +1,5 @@
 """Declare and check ``--address``, which ``labkit class`` and ``labkit start --vote`` share."""
 
-from __future__ import annotations
-
 import argparse
 
 from labkit.base.progress import say

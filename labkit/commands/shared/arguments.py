@@ -1,7 +1,5 @@
 """What subcommands share: finding the broker, and the types of their arguments."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -9,8 +9,6 @@ A broker that the user started on purpose has no such folder, so it's never stop
 if another command started it first.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

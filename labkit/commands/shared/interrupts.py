@@ -1,7 +1,5 @@
 """Hold Ctrl-C back while the main thread does something that must not be left half done."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 import threading

@@ -1,7 +1,5 @@
 """Tell a mistake in a command's arguments, which exits with status 2, from a failure, which exits with 1."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

@@ -19,8 +19,6 @@ the name of a connection; without it, the fault applies to all connections.
 See docs/own-system/tap.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import logging
 import os

@@ -1,7 +1,5 @@
 """Save what ``labkit tap`` has recorded, even if its file can't be written: a recording can't be repeated."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys

@@ -1,7 +1,5 @@
 """Describe the tasks that programs behind a tap hold without acknowledging them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from labkit.base.words import duration, plural

@@ -1,7 +1,5 @@
 """Show the connections through a tap: on a terminal a table that is redrawn, elsewhere a line for each change."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import textwrap

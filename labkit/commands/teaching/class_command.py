@@ -6,8 +6,6 @@ files are kept for the next session.
 See docs/teaching/classroom.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -5,8 +5,6 @@ the lessons, and reports what a student would trip over. Your cells and outputs 
 See docs/teaching/courses.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import tempfile

@@ -4,8 +4,6 @@ Your login slip shows the class's address and your code. If this computer doesn'
 asked to confirm its fingerprint.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

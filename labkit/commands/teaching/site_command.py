@@ -8,8 +8,6 @@ You can leave your own lab running during the build. If a lesson or a recording 
 are still written, but the exit status is 1. To publish the site, see docs/teaching/courses.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import gc
 import hashlib

@@ -6,8 +6,6 @@ inconclusive or every trial was skipped.
 See docs/own-system/judge.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

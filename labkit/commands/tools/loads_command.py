@@ -4,8 +4,6 @@ It works with any RabbitMQ broker and any client, and only ever reads. Press Ctr
 if that cuts --seconds short. See docs/own-system/loads.md.
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ raised. An alert's condition has to hold for as long as its rule requires, so th
 seconds to see whether a problem lasts. For the rules, see docs/own-system/loads.md.
 """
 
-from __future__ import annotations
-
 import argparse
 
 from labkit.commands.shared import arguments

@@ -15,8 +15,6 @@ With --strategy, it compares dispatch strategies instead of prefetch counts, rec
 A clone of the lab has the sample docs/jobs.csv. See docs/own-system/plan.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

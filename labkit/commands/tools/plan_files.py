@@ -1,7 +1,5 @@
 """Write the files of ``labkit plan --save``."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Write the notebook with which ``labkit plan --save`` lets you reproduce a plan."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Inject faults into one or more runs at the same moment, on schedule or on request."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 from functools import partial

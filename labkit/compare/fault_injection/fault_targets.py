@@ -1,7 +1,5 @@
 """Find what a fault can hit in a running experiment, and apply the fault: to a thread, a process or a connection."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass, replace

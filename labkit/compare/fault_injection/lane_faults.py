@@ -1,7 +1,5 @@
 """Inject faults into one lane of a comparison, and keep track of those that are still to come."""
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from collections.abc import Callable, Sequence

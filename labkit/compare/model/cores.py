@@ -1,7 +1,5 @@
 """Run independent simulations in other processes, to use all cores."""
 
-from __future__ import annotations
-
 import contextlib
 import importlib.util
 import pickle

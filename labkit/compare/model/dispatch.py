@@ -16,8 +16,6 @@ compete for a CPU. A polling worker asks for a task whenever a slot is free, and
 delivery or an acknowledgement takes ``BROKER_DELAY``, plus any latency.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict, deque
 from collections.abc import Iterator

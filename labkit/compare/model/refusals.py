@@ -1,7 +1,5 @@
 """Refuse the workloads and faults that the model can't simulate. ``support`` does the same for settings."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.compare.turns import COMPUTING_KINDS

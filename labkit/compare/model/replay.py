@@ -1,7 +1,5 @@
 """Replay a list of tasks with a strategy's layout, and measure the outcome like a real run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Let a strategy choose each task's queue on arrival, from the loads that its producer would see at that moment."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from heapq import heappop

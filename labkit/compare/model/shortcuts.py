@@ -1,7 +1,5 @@
 """Replay the most common topologies in loops of their own, which give ``dispatch``'s results much faster."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from heapq import heappop, heappush

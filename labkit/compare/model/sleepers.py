@@ -1,7 +1,5 @@
 """Keep track of polling workers while their queues are empty, without simulating each of their empty polls."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 
 MIN_PERIOD = 1e-6  # seconds between two polls of a worker that doesn't sleep at all

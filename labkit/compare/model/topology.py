@@ -1,7 +1,5 @@
 """Reduce a strategy's layout to the numbers that decide its dispatch. Queues and workers are numbered from 0."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

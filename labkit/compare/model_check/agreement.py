@@ -1,7 +1,5 @@
 """Decide whether a race on the broker counts, and whether its results agree with the model's prediction."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal, NamedTuple

@@ -1,7 +1,5 @@
 """Replay a race in the model with the timings that were measured, so that only the dispatch is compared."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from typing import NamedTuple

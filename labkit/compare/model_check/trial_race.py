@@ -1,7 +1,5 @@
 """Race a workload on the broker at a higher speed, and predict the same race with the model."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Describe the workers and the workload of a comparison, in the workload's own units."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.base.words import duration, plural

@@ -1,7 +1,5 @@
 """Check the settings of a comparison, and work out what will run, whether it races, and how long it will take."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence, Sized
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Judge a comparison on a large file from a sample of its tasks, because planning it in full replays every task."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Notice when a comparison has far too few workers for its workload."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

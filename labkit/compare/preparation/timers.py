@@ -1,7 +1,5 @@
 """Scale a strategy's timers by a comparison's speed-up, and refuse a speed-up that they can't follow."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Time a workload's arrivals so that they keep the workers busy for a given share of the time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import cycle, islice

@@ -1,7 +1,5 @@
 """Run one strategy of a comparison: declare its queues, start its workers, publish, and measure the result."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace

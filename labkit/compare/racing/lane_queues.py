@@ -1,7 +1,5 @@
 """Declare a lane's queues, and put their full names wherever a strategy refers to them by their short ones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Let a strategy choose each task's queue while a lane's producer publishes."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Mapping

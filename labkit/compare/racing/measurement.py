@@ -1,7 +1,5 @@
 """Measure a run for which the caller supplies the strategy, the workload and the team."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

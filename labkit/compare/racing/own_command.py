@@ -1,7 +1,5 @@
 """Fill in the command that starts a user's own worker, and compare what that worker does with what was asked for."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any

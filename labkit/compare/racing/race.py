@@ -1,7 +1,5 @@
 """Run the strategies of a comparison, each in a fresh lane: all at once on one clock, or in turn."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """Start the workers of a comparison as threads, as processes behind a tap, or with the user's own command."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Sequence
 from typing import Any, Literal, NamedTuple

@@ -1,7 +1,5 @@
 """Define the ready-made strategies. Python, ``labkit compare``, the playground and the website all use these."""
 
-from __future__ import annotations
-
 import functools
 import zlib
 from collections.abc import Sequence

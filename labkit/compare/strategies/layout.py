@@ -1,7 +1,5 @@
 """Describe what a strategy sets up for one workload: its queues, where each task goes, and who consumes what."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

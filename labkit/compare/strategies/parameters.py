@@ -3,8 +3,6 @@
 ``dataclasses.replace`` and ``asdict`` know only about fields, so they would reset or drop these.
 """
 
-from __future__ import annotations
-
 import copy
 import functools
 import inspect

@@ -1,7 +1,5 @@
 """Write the lines of plain pika that a strategy shows. A ``queue`` here is a Python expression."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import Field, fields

@@ -7,8 +7,6 @@ A strategy is refused if its queues would treat all its priorities as equal. If 
 so.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass

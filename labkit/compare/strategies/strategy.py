@@ -1,7 +1,5 @@
 """Define what a dispatch strategy is. ``catalog`` has the ready-made ones."""
 
-from __future__ import annotations
-
 import difflib
 import functools
 from collections.abc import Iterable, Mapping, Sequence

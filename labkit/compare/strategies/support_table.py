@@ -4,8 +4,6 @@ Worker threads apply all of them. The checks before a run, the scaling of timers
 reference are all derived from these rows, and a test fails if a setting has none.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Literal, NamedTuple
 

@@ -1,7 +1,5 @@
 """Give tasks the class or priority that a strategy needs, where their costs suggest one."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Read a strategy's settings from text, such as "prefetch=1,command=python worker.py {prefetch}"."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import fields
 from typing import Any

@@ -1,7 +1,5 @@
 """Check a simulated study on the broker, by racing a few of its points for about half a minute in total."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

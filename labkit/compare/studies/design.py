@@ -1,7 +1,5 @@
 """Check the settings of a study, and work out the comparison at each value and seed."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Save every sample of a study, and load a study again from its folder."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """Choose the measure by which a study ranks its strategies."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.base import checks

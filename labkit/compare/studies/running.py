@@ -1,7 +1,5 @@
 """Collect the samples of every point: from the model on all cores, or from races on the broker."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice, product

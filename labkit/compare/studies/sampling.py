@@ -1,7 +1,5 @@
 """Run the comparison at one point of a study, and measure each strategy as ``comparison.csv`` does."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

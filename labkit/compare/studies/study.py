@@ -1,7 +1,5 @@
 """Run a study, and present its result."""
 
-from __future__ import annotations
-
 import html
 import math
 import textwrap

@@ -1,7 +1,5 @@
 """Work out what a study's varied setting belongs to, and read its values."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import fields

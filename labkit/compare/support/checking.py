@@ -1,7 +1,5 @@
 """Hold the settings that a strategy's workers and queues end up with against the table and the combinations."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import fields, replace

@@ -1,7 +1,5 @@
 """List the settings that work on their own, but not together."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Find the settings of a strategy that none of its workers or queues ends up with."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields
 from typing import Any

@@ -1,7 +1,5 @@
 """Keep the lecture's restart experiment short enough to read on a slide."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 

@@ -1,7 +1,5 @@
 """Spoilers for the lecture: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit import lesson, survival

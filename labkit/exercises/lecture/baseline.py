@@ -1,7 +1,5 @@
 """Provide the run that fair dispatch is compared with, without making the room watch round-robin a second time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Lesson 00: a check of the setup, and exercises on the worker's function, publishing and fetching."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import html

@@ -1,7 +1,5 @@
 """Lesson 01, round-robin: questions, and two exercises (a copy for each service, a fair share for each worker)."""
 
-from __future__ import annotations
-
 import time
 
 from labkit.base.words import plural

@@ -1,7 +1,5 @@
 """Spoilers for lesson 01: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 from labkit import lesson
 from labkit.base.words import listed, plural
 from labkit.exercises.shared import shares

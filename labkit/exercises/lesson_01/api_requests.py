@@ -1,7 +1,5 @@
 """Give the learner's own ``requests`` calls what they need to reach the lab's management API."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import quote, urlsplit
 

@@ -1,7 +1,5 @@
 """Lesson 02, automatic acknowledgement: what its experiments measure, its questions, and its exercises."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Mapping
 

@@ -4,8 +4,6 @@ Such a program never answers RabbitMQ, so the tap can't tell which tasks it has 
 "started" and "sent" with each message's body.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections import Counter

@@ -4,8 +4,6 @@ Each check lets the learner's worker consume from a queue, cuts its connection i
 it looks at what was done, and at what is left in the queue.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 

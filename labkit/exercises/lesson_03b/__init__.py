@@ -1,7 +1,5 @@
 """Lesson 03b, nack, reject and requeue: the questions, the exercise, and helpers for the experiments."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Sequence

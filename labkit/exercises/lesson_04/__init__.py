@@ -1,7 +1,5 @@
 """Lesson 04, durability: questions, and exercises on what survives a restart of RabbitMQ."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Refuse the settings with which orders survive a restart, but can still disappear before a worker processes them."""
 
-from __future__ import annotations
-
 from labkit.exercises.shared.exercise import expect
 from labkit.ledger.routing import DEFAULT_DELIVERY_LIMIT
 from labkit.management.api_objects import Queue

@@ -1,7 +1,5 @@
 """Lesson 04: exercises for a worker and a producer that reconnect when their connection breaks."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Explain which messages survived, for any version of lesson 04's restart experiments."""
 
-from __future__ import annotations
-
 from labkit.base.words import plural
 from labkit.results.one_run.survival_result import SurvivalMatrix, SurvivalResult
 

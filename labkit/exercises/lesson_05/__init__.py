@@ -1,7 +1,5 @@
 """Lesson 05, fair dispatch: questions, and exercises on the prefetch count."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Spoilers for lesson 05: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 from labkit import lesson
 from labkit.base.words import plural, prefetch_limit
 from labkit.exercises import lesson_05

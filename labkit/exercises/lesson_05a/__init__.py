@@ -1,7 +1,5 @@
 """Lesson 05a, write your own worker: one check that puts the learner's producer and worker through real faults."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from functools import partial

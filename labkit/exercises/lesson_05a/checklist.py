@@ -1,7 +1,5 @@
 """The six items of the check, and running the trial behind each one."""
 
-from __future__ import annotations
-
 import ast
 import contextlib
 from collections.abc import Callable, Collection

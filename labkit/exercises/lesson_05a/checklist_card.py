@@ -1,7 +1,5 @@
 """Show the checklist, as plain text and as HTML."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterable
 

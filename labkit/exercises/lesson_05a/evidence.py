@@ -1,7 +1,5 @@
 """Wait for a worker to finish its tasks, and say what happened to a task that it didn't finish."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

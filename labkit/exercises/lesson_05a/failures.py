@@ -1,7 +1,5 @@
 """How an item of the checklist fails."""
 
-from __future__ import annotations
-
 
 class Failure(Exception):
     """Raised by a trial that the programs fail.

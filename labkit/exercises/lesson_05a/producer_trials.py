@@ -1,7 +1,5 @@
 """The trials that run the learner's producer. Each returns its evidence, or raises Failure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What lesson 05a asks of the learner's programs: the queue, the valid tasks, and the malformed ones."""
 
-from __future__ import annotations
-
 import json
 import math
 import random

@@ -4,8 +4,6 @@ It records each call in its own folder, where files also tell it to hold a call 
 It runs in the worker's process, so it must not import the lab.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Watch and disturb the calls of ``save_result``, which show the work of a worker of any structure."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Run a learner's producer and worker for one trial: as processes, each behind a tap, on a fresh queue."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

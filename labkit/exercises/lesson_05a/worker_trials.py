@@ -1,7 +1,5 @@
 """The trials that put the learner's worker through a fault. Each returns its evidence, or raises Failure."""
 
-from __future__ import annotations
-
 import time
 
 from labkit.base.waiting import becomes_true

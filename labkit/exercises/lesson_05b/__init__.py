@@ -1,7 +1,5 @@
 """Lesson 05b, dispatch strategies: the questions, the exercise, and what the outcome cells measure."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import numbers

@@ -1,7 +1,5 @@
 """Spoilers for lesson 05b: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 import math
 from statistics import fmean
 

@@ -1,7 +1,5 @@
 """Generate the example job history for the section "Which strategy suits my workload?"."""
 
-from __future__ import annotations
-
 import csv
 import io
 import random

@@ -1,7 +1,5 @@
 """Lesson 05c, build the lab yourself: the exercise's checker."""
 
-from __future__ import annotations
-
 import copy
 import math
 

@@ -1,7 +1,5 @@
 """Lesson 06, failures and retries: the questions and three exercises."""
 
-from __future__ import annotations
-
 from labkit.base.words import plural
 from labkit.exercises.lesson_01.api_requests import api_access
 from labkit.exercises.lesson_03b import emails_to

@@ -1,7 +1,5 @@
 """Spoilers for lesson 06: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

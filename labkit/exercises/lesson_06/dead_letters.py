@@ -1,7 +1,5 @@
 """Read why messages were dead-lettered."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Check that the queues a learner declares dead-letter a failing message, and then keep it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

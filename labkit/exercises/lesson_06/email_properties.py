@@ -1,7 +1,5 @@
 """Give the checker's emails realistic properties, and check that a worker's copies still have them."""
 
-from __future__ import annotations
-
 import re
 
 import pika

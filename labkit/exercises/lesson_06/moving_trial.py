@@ -1,7 +1,5 @@
 """Try a learner's worker that moves failed emails to other queues, and judge it by where the emails end up."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence

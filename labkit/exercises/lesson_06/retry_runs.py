@@ -1,7 +1,5 @@
 """Read the timing of each task's attempts from a run."""
 
-from __future__ import annotations
-
 from labkit.results.one_run.run import Run
 
 

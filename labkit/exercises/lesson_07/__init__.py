@@ -1,7 +1,5 @@
 """Lesson 07, publisher confirms: questions, exercises, and a button that raises a memory alarm."""
 
-from __future__ import annotations
-
 import html
 import time
 from collections.abc import Callable, Iterable, Sequence

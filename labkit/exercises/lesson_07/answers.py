@@ -1,7 +1,5 @@
 """Spoilers for lesson 07: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 from statistics import median
 
 from IPython.display import Markdown

@@ -1,7 +1,5 @@
 """Put a network that fails on cue between a learner's producer and the tap of a check."""
 
-from __future__ import annotations
-
 import re
 from asyncio import TimerHandle
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Check a learner's ``publish(parameters, queue, body)`` on a network and queues that really fail."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

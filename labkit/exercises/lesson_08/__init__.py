@@ -1,7 +1,5 @@
 """Lesson 08, observability: systems to look at, an alert to fix, and how long tasks waited."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

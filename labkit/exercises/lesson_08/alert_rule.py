@@ -1,7 +1,5 @@
 """Lesson 08: try a learner's alert rule on the readings that their ``watch.py`` would pass to it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from labkit.base.words import brief

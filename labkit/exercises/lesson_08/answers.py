@@ -1,7 +1,5 @@
 """Spoilers for lesson 08: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Lesson 08: break a system in one of six ways, chosen at random; the learner finds out which from the metrics."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Lesson 08: run a real Prometheus with the lab's alerts, where one is installed, until the experiment ends."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import tempfile

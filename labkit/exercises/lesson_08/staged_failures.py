@@ -1,7 +1,5 @@
 """Lesson 08: cause the failures of lessons 01 to 07 on the real broker, and watch each until its alert is raised."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack

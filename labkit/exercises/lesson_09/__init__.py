@@ -1,7 +1,5 @@
 """Lesson 09, scaling out: what its cells ask of a cluster, and two exercises."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from urllib.parse import quote

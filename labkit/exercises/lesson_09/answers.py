@@ -1,7 +1,5 @@
 """Spoilers for lesson 09: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 from IPython.display import Markdown
 
 from labkit import lesson

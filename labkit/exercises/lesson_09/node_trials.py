@@ -1,7 +1,5 @@
 """Check a function that connects to any node, on nodes that are running, stopped or frozen."""
 
-from __future__ import annotations
-
 import contextlib
 import select
 import socket

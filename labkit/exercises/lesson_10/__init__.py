@@ -1,7 +1,5 @@
 """Lesson 10, security: a view of what an eavesdropper sees, and two exercises."""
 
-from __future__ import annotations
-
 import html
 import json
 import os

@@ -1,7 +1,5 @@
 """Spoilers for lesson 10: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 import io
 import json
 import ssl

@@ -1,7 +1,5 @@
 """Lesson 10: the shop that publishes an order, the authority that it trusts, and a stranger in RabbitMQ's place."""
 
-from __future__ import annotations
-
 import datetime
 import ssl
 import time

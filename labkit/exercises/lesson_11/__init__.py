@@ -1,7 +1,5 @@
 """Lesson 11, idempotent jobs: an exercise for a program whose orders may be done twice."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 

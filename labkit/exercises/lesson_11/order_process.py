@@ -1,7 +1,5 @@
 """Run a learner's ``do`` in a process of its own, which the checker can pause between two calls and kill."""
 
-from __future__ import annotations
-
 import json
 import select
 import socket

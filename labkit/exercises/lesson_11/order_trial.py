@@ -1,7 +1,5 @@
 """Put a learner's ``do`` through repeats, outages, kills and races, and judge it by the effects of its orders."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import shutil

@@ -1,7 +1,5 @@
 """Lesson 11: a shop whose orders leave pictures, sales and emails, which can be counted."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib

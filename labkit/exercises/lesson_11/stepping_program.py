@@ -4,8 +4,6 @@ The checker copies this file and runs it as ``python stepping_program.py PORT FI
 import labkit. It receives orders and sends reports over a loopback connection, as one line of JSON each.
 """
 
-from __future__ import annotations
-
 import functools
 import gc
 import importlib.util

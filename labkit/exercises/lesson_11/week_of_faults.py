@@ -1,7 +1,5 @@
 """Lesson 11: run service.py with a program for orders, and let everything go wrong that goes wrong in a bad week."""
 
-from __future__ import annotations
-
 from labkit.base import checks
 from labkit.exercises.lesson_11.shop_effects import Shop, shop
 from labkit.lab import Lab, survival

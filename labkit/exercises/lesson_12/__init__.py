@@ -1,7 +1,5 @@
 """Lesson 12, throughput: exercises on acknowledgements, prefetch and settings."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from labkit.base.words import plural

@@ -1,7 +1,5 @@
 """Spoilers for lesson 12: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 from statistics import median

@@ -1,7 +1,5 @@
 """Try a learner's worker on orders that fail, to see whether it acknowledges them anyway."""
 
-from __future__ import annotations
-
 from labkit.base.log import ignoring
 from labkit.exercises.shared.exercise import Function
 from labkit.exercises.shared.worker_trial import WorkerTrial

@@ -1,7 +1,5 @@
 """Lesson 13, how many workers: two exercises, and orders that keep workers busy to a chosen degree."""
 
-from __future__ import annotations
-
 import math
 import re
 from pathlib import Path

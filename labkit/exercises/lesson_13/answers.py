@@ -1,7 +1,5 @@
 """Spoilers for lesson 13: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from itertools import cycle, islice

@@ -1,7 +1,5 @@
 """Lesson 14, behind a web application: what its cells need, and an exercise."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Judge a request handler by its responses, the messages in the queue and the status in the database."""
 
-from __future__ import annotations
-
 import inspect
 import threading
 from collections.abc import Callable, Iterator

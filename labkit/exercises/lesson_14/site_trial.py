@@ -1,7 +1,5 @@
 """Run a learner's request handler as if it were in web.py, with a real database, and a real publish that can fail."""
 
-from __future__ import annotations
-
 import socket
 import sqlite3
 import sys

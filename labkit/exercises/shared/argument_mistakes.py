@@ -3,8 +3,6 @@
 pika accepts them all. What follows is a closed channel or connection, with an error that doesn't point to the mistake.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any

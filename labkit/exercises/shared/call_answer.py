@@ -1,7 +1,5 @@
 """Call a function that a learner wrote, and end it if it waits or loops forever."""
 
-from __future__ import annotations
-
 import ctypes
 import threading
 from collections.abc import Callable

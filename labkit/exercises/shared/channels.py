@@ -4,8 +4,6 @@
 ``pika.BlockingConnection`` runs them while the program waits in one of its methods.
 """
 
-from __future__ import annotations
-
 import dis
 import inspect
 import sys

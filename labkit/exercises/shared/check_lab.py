@@ -1,7 +1,5 @@
 """Open a lab for one check, apart from the notebook's own, and restart its broker."""
 
-from __future__ import annotations
-
 from secrets import token_hex
 
 from labkit.lab import Lab

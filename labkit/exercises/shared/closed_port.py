@@ -1,7 +1,5 @@
 """Find ports on loopback: a free one for a server, and one that refuses connections, as a server does that is down."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import socket

@@ -4,8 +4,6 @@ Whatever a learner writes, there is no traceback: an answer is right, wrong or n
 name of its answer in the notebook, ``lesson_01.share.check(share)``, and its solution defines that name.
 """
 
-from __future__ import annotations
-
 import ast
 import dis
 import html

@@ -4,8 +4,6 @@ The function works on a real connection, of the kind that it is written for (see
 from the wire counts, it may do its work in any way.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """Tell errors in a learner's code from errors in the lab, and describe them with the learner's own line."""
 
-from __future__ import annotations
-
 import linecache
 import traceback
 from types import CodeType

@@ -1,7 +1,5 @@
 """Notice when the broker fails during a check, so that the learner isn't blamed for the consequences."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

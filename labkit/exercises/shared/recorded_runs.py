@@ -1,7 +1,5 @@
 """Load the runs that are stored with the lessons, for questions such as "What happened here?"."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

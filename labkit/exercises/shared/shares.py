@@ -1,7 +1,5 @@
 """Describe how a run's tasks were shared among its workers, in the words that the lessons' predictions use."""
 
-from __future__ import annotations
-
 from labkit.base.words import plural
 from labkit.results.one_run.run import Run
 

@@ -1,7 +1,5 @@
 """Split a solution that consists of several programs. Each one starts with a line like ``# --- worker.py ---``."""
 
-from __future__ import annotations
-
 import re
 
 HEADER = re.compile(r"^# --- (\S+\.py) ---\n", re.MULTILINE)

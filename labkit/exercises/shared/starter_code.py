@@ -1,7 +1,5 @@
 """Recognize the starter code of an exercise, which a learner hands in just by pressing Shift+Enter."""
 
-from __future__ import annotations
-
 import linecache
 from pathlib import Path
 

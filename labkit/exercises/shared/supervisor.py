@@ -1,7 +1,5 @@
 """Restart a worker whenever it crashes, as systemd or Docker would."""
 
-from __future__ import annotations
-
 import time
 
 from labkit.base.log import ignoring

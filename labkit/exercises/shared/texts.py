@@ -5,8 +5,6 @@ question may begin with the chart of a recorded run. A section ``## share: Share
 hints as a numbered list, its solution as code, and why that is right.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Describe how long runs took, in the words that the lessons' predictions use."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

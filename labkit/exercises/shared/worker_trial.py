@@ -1,7 +1,5 @@
 """Try a learner's worker: give it messages, crash it, start it again, and report what was done and what is left."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

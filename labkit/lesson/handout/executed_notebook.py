@@ -1,7 +1,5 @@
 """Run a notebook from top to bottom, or read one with the outputs that it was saved with."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Write HTML pages for readers: a lesson with its outputs, an index, and speaker notes. They load nothing."""
 
-from __future__ import annotations
-
 import copy
 import html
 import re

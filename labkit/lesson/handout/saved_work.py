@@ -1,7 +1,5 @@
 """Describe a learner's notebook: when it was saved, which exercises are solved in it, and which answers it lacks."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Follow one running experiment of a lab: its events, what the lab knows beyond them, and its workers' progress."""
 
-from __future__ import annotations
-
 from labkit.lab import Lab
 from labkit.ledger import Delivery
 from labkit.live.following.lab_observer import LabObserver

@@ -1,7 +1,5 @@
 """Collect what the picture needs from a running lab and the ledger doesn't have: queues, settings, programs' output."""
 
-from __future__ import annotations
-
 import re
 import threading
 import time

@@ -3,8 +3,6 @@
 Only a live view has this output. It isn't attached to the ledger, so no saved or exported run can contain it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import TypedDict

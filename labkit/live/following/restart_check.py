@@ -1,7 +1,5 @@
 """Check which of the tasks that were queued before a restart are still there, so that the picture doesn't assume it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Say in a few words how a finished run did on what its race is about, because total time alone can mislead."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from labkit.results.one_run.run import Run

@@ -1,7 +1,5 @@
 """Describe one moment of a strategy's run for its lane in a race: the same picture, with less detail."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 

@@ -3,8 +3,6 @@
 The browser combines any number of them into one (``front/race_film.js``).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Follow races as they run, and turn them into scenes. The race's own threads only leave notes; another one draws."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable, Iterable

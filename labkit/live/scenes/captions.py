@@ -1,7 +1,5 @@
 """Put a moment of a run into words. Once the run is over, the caption is the run's ``Account``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from labkit.base.words import MAX_NAMED, called, plural, some

@@ -1,7 +1,5 @@
 """Describe a worker's consumer settings in a few words. Values that differ by queue are listed in the queues' order."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.base.words import prefetch_limit

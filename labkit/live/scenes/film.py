@@ -1,7 +1,5 @@
 """Put scenes on one time line, which the browser can pause, scrub and replay."""
 
-from __future__ import annotations
-
 import json
 import math
 import secrets

@@ -1,7 +1,5 @@
 """Provide the history of a task that is clicked in the picture."""
 
-from __future__ import annotations
-
 import html
 from dataclasses import replace
 

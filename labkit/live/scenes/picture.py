@@ -1,7 +1,5 @@
 """Describe one moment of a run: what is in each queue, what each worker holds and has done, and what went wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import cached_property
 from itertools import islice

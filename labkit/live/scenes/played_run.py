@@ -1,7 +1,5 @@
 """Go to any moment of a finished run, and get the picture of that moment from the run's ledger."""
 
-from __future__ import annotations
-
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, WorkerRecord
 from labkit.live.scenes.picture import Picture

@@ -1,7 +1,5 @@
 """Define a scene: one moment of a run as plain data, which the browser and the terminal draw."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple, TypedDict
 
 from labkit.results.explanation.ending import WITH_WORKERS

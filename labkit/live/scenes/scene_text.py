@@ -1,7 +1,5 @@
 """Write a scene as text, for a terminal and for pages that don't run scripts."""
 
-from __future__ import annotations
-
 import html
 import textwrap
 from collections.abc import Sequence

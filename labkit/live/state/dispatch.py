@@ -1,7 +1,5 @@
 """Describe what the picture shows about a strategy and its workload beyond the events: queue features, task groups."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Keep what the picture knows about an experiment beyond its ledger; ``lab_observer`` collects it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import NamedTuple
 from weakref import WeakKeyDictionary

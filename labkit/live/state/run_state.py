@@ -1,7 +1,5 @@
 """Follow a ledger event by event, and know where every task and worker is at the present moment."""
 
-from __future__ import annotations
-
 import math
 import re
 from bisect import bisect_right

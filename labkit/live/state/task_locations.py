@@ -1,7 +1,5 @@
 """Decide where the picture shows each task: the ledger's outcome, refined by what else was observed."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ A tap only sees deliveries and acks. The course's programs also print "started" 
 which for a program without a probe is the only evidence of what it did with a message that it never acknowledged.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections import deque
 from collections.abc import Sequence

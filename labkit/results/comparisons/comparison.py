@@ -1,7 +1,5 @@
 """Show the results of several strategies side by side, as a table with a verdict."""
 
-from __future__ import annotations
-
 import csv
 import io
 from collections.abc import Iterator

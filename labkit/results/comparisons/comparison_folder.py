@@ -1,7 +1,5 @@
 """Name the files of a saved comparison, and load its results from them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Lay out a comparison's verdict and table, on one screen or in full, as plain text or as HTML."""
 
-from __future__ import annotations
-
 import html
 import textwrap
 from collections.abc import Sequence

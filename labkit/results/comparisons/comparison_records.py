@@ -1,7 +1,5 @@
 """Define the columns of ``comparison.csv``, which a comparison's DataFrame and a study's samples share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from statistics import median

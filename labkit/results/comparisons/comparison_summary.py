@@ -1,7 +1,5 @@
 """Choose the rows of a comparison's summary: the measures that decide it, and those on which the strategies differ."""
 
-from __future__ import annotations
-
 from itertools import product
 
 from labkit.results.comparisons.comparison_table import Row, other_differences, rows

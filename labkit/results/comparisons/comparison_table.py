@@ -1,7 +1,5 @@
 """Define the rows of a comparison's table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import product

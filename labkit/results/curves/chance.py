@@ -1,7 +1,5 @@
 """Estimate a mean from one sample per seed, and find the strategies that no other one beats significantly."""
 
-from __future__ import annotations
-
 import functools
 import math
 from typing import NamedTuple

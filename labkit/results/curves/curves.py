@@ -1,7 +1,5 @@
 """Hold a study's samples, and decide which strategies lead at each value and whose backlog never settles."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

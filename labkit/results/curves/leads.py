@@ -1,7 +1,5 @@
 """Find which curve of a study is the lowest where, and where its lead may be chance."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass
 from typing import NamedTuple

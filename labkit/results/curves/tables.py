@@ -1,7 +1,5 @@
 """Lay out a study's numbers as a table for the terminal, as ``curves.csv``, and as a DataFrame."""
 
-from __future__ import annotations
-
 import csv
 import io
 import math

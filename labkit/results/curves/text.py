@@ -1,7 +1,5 @@
 """Say who wins where, how far the broker is from the model, and what limits the result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import product
 from statistics import median

@@ -1,7 +1,5 @@
 """Read from a run's record how the run ended. ``ending`` has the findings and their words."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from itertools import compress

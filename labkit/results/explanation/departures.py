@@ -1,7 +1,5 @@
 """Find out how each worker's connections ended, whether the lab had a hand in it, and what the worker was holding."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from dataclasses import dataclass, field

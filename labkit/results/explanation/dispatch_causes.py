@@ -1,7 +1,5 @@
 """Find out why each worker received the tasks that it did, and why some workers were idle."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from math import inf
 

@@ -1,7 +1,5 @@
 """The findings about how RabbitMQ shared the tasks among the workers, and how busy that kept them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from labkit.base.words import MAX_NAMED, duration, listed, plural

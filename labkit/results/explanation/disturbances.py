@@ -1,7 +1,5 @@
 """Find what disturbed a run, and who caused it. ``intervention_text`` has the findings and their words."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Container, Iterator, Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 ``account`` reads these findings from a run's record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum

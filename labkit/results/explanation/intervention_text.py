@@ -1,7 +1,5 @@
 """Say what was done to a run and who crashed, in the words that captions, explanations and charts share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum

@@ -1,7 +1,5 @@
 """Find out why tasks were still unacknowledged or waiting at the end, or why the lab can't tell their fate."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The findings about tasks that were unacknowledged or waiting at the end, or whose fate the lab can't see."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 

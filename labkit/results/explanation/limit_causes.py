@@ -1,7 +1,5 @@
 """Find out what the workers' prefetch limits let them hold, whom they held back, and which ones had no effect."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from math import inf

@@ -1,7 +1,5 @@
 """The findings about the workers' prefetch limits."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from labkit.base.words import plural

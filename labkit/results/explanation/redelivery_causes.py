@@ -1,7 +1,5 @@
 """Find out why tasks went back to the queue, and why some were processed more than once."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from itertools import pairwise
 from math import inf

@@ -1,7 +1,5 @@
 """The findings about tasks that went back to the queue, or were processed more than once."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 

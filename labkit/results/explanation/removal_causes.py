@@ -1,7 +1,5 @@
 """Find out why tasks were lost or dead-lettered, and why they survived a restart."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 

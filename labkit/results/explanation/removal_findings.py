@@ -1,7 +1,5 @@
 """The findings about tasks that were lost or dead-lettered, or that survived a restart."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from labkit.base.words import listed, plural

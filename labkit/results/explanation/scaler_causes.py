@@ -1,7 +1,5 @@
 """Say what a run's autoscaler did, in the clauses that explanations and charts share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Put an explanation together: what happened, and then the causes that matter most."""
 
-from __future__ import annotations
-
 from labkit.results.explanation import (
     dispatch_causes,
     leftover_causes,

@@ -1,7 +1,5 @@
 """Find out how RabbitMQ shared a queue's tasks among the workers, and which rule decided it."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from functools import cached_property

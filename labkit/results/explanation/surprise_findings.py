@@ -1,7 +1,5 @@
 """The findings about what was unusual in a run's programs and settings."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from labkit.base.words import called, listed

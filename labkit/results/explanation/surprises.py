@@ -1,7 +1,5 @@
 """Find what was unusual about a run's programs and settings, whether or not it changed where the tasks ended up."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

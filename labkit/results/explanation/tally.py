@@ -1,7 +1,5 @@
 """Keep track of where each task of a run is, and of what the lab knows about the finished ones."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """An explanation as a string that a notebook shows as formatted text."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Sequence

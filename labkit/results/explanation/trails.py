@@ -1,7 +1,5 @@
 """Follow each task from its publication to the end of the run, and decide why it ended where it did."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Refer to workers, tasks and counts in an explanation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

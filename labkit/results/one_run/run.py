@@ -1,7 +1,5 @@
 """Keep a finished experiment: what the ledger recorded and what the broker counted, in one file if saved."""
 
-from __future__ import annotations
-
 import copy
 import html
 import json

@@ -4,8 +4,6 @@ Recording a large replay event by event would take ten times as long as simulati
 needs come straight from the replay, and the ledger is written only if something else asks for it.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping

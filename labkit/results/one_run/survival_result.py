@@ -1,7 +1,5 @@
 """Keep which messages survived a restart or a crash of the broker, by the kinds of queue and message."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Lay out the facts of a run as columns, with a row for each task or for each delivery."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from functools import cached_property

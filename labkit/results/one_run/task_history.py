@@ -1,7 +1,5 @@
 """Show everything that happened to one task, line by line."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Container, Iterator, Sequence

@@ -3,8 +3,6 @@
 It is plain HTML, so it works without a kernel, in an exported page, and with the keyboard (Tab, then Enter).
 """
 
-from __future__ import annotations
-
 import html
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Find the reasons why a comparison can't have a winner."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import combinations, product
 from typing import Literal, NamedTuple

@@ -1,7 +1,5 @@
 """Decide what a comparison is about, and which two groups of tasks it contrasts."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

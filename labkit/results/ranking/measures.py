@@ -1,7 +1,5 @@
 """Define the measures by which strategies are ranked, and how large a difference must be to be more than noise."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

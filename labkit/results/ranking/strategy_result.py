@@ -1,7 +1,5 @@
 """Measure how one strategy did a workload."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Tell whether a user's command acknowledges tasks before it processes them, so that the lab never saw the work."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 

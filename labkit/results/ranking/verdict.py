@@ -1,7 +1,5 @@
 """Rank the strategies of a comparison: find the winners, or the trade-off or doubt that keeps there from being any."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import product
 from typing import NamedTuple

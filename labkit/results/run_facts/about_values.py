@@ -1,7 +1,5 @@
 """Read values from a run's ``about``, where a file or a user may have put anything."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any, TypeGuard

@@ -1,7 +1,5 @@
 """Read the conditions of a run from the records of its workers and from its ``about``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property

@@ -3,8 +3,6 @@
 Times count from the start of the run. Get a fact with ``facts.once(worker_seconds)``, so that it's computed only once.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Compute the facts of a run from its record. Tables, verdicts, charts and panels only format them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace

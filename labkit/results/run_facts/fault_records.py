@@ -1,7 +1,5 @@
 """List the faults that really hit a run."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple

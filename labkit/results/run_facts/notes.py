@@ -3,8 +3,6 @@
 A saved run has its notes only as sentences, whose endings differ between releases, so their beginnings identify them.
 """
 
-from __future__ import annotations
-
 from labkit.results.run_facts.conditions import Conditions
 
 SPLIT_NOTE = "Tasks that take less time than average count as short."

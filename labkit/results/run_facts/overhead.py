@@ -4,8 +4,6 @@ Overhead is whatever the workload and the strategy don't call for: late publishi
 that a message needs to reach a free worker.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Measure how fast programs worked, and tell whether two runs did the same work."""
 
-from __future__ import annotations
-
 from itertools import chain
 from statistics import median
 

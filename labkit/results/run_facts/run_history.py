@@ -1,7 +1,5 @@
 """Compute the course of a run: who worked when, what crashed, what the broker closed, and what was lost."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Describe what an autoscaler saw and did during a run. ``run.about["scaling"]`` holds it as plain data."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Mapping

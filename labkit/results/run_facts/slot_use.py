@@ -1,7 +1,5 @@
 """Work out how the attempts of a worker with a pool filled its slots."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterable
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """Turn the times at which tasks were ready, started and finished into waits, totals and percentiles."""
 
-from __future__ import annotations
-
 import math
 import statistics
 from collections.abc import Callable, Iterable, Mapping, Sequence

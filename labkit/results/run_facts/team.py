@@ -4,8 +4,6 @@ Programs read those entries, so they are still written. The lab reads them only 
 in a run from an earlier release.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any

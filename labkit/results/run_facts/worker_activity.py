@@ -1,7 +1,5 @@
 """Measure what the workers of a run were doing, as evidence for why it took as long as it did."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Iterable, Sequence
 from typing import NamedTuple
 

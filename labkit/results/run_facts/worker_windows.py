@@ -1,7 +1,5 @@
 """Find out what each worker of a run could hold, and check that against what it did hold."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection
 from dataclasses import dataclass, field

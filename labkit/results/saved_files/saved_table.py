@@ -1,7 +1,5 @@
 """Read the CSV file of a saved comparison or study, even after a spreadsheet has saved it again."""
 
-from __future__ import annotations
-
 import csv
 import io
 import math

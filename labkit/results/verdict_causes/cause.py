@@ -1,7 +1,5 @@
 """Tie a cause to the strategies of a comparison that it applies to."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from labkit.base.words import MAX_NAMED, some

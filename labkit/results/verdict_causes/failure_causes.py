@@ -1,7 +1,5 @@
 """Find why tasks went missing, were processed twice or finished out of order."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The reasons why tasks went missing, were processed twice or finished out of order."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from labkit.base.words import listed, plural

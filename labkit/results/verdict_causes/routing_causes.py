@@ -1,7 +1,5 @@
 """Find why a strategy whose producer chooses the queues was slower, if the record shows it."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from itertools import groupby

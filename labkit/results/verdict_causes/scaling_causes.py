@@ -1,7 +1,5 @@
 """Find what an autoscaler got wrong in a run, and why its tasks waited, if the record shows it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """What an autoscaler can get wrong, and the reasons why it can have too few workers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Account for the workers that an autoscaler lacked while tasks were waiting in its queue."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator

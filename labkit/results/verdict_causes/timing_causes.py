@@ -3,8 +3,6 @@
 A cause counts only if it accounts for more than half of the difference. That many seconds are called ``enough``.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Sequence
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """The reasons why a fixed team was slower with one strategy than with another, or why neither could be faster."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Choose what a verdict leads with, so that its sentences and its chart contrast the same strategies and measures."""
 
-from __future__ import annotations
-
 from itertools import product
 from typing import NamedTuple
 

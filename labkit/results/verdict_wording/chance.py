@@ -1,7 +1,5 @@
 """Tell whether another seed might reverse a difference between runs whose tasks or routing were random."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from statistics import fmean

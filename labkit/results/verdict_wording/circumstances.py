@@ -1,7 +1,5 @@
 """Say what a reader must know to trust a verdict: its warnings, any faults, and a goal that the lab had to guess."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from labkit.base.words import MAX_NAMED, duration, listed, plural, some

@@ -3,8 +3,6 @@
 Everything is in the past tense, which agrees with singular and plural names alike ("polling", "reserved workers").
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from labkit.base.words import listed, plural

@@ -1,7 +1,5 @@
 """Put a verdict into words: a headline, and as many of the findings behind it as fit in 80 words."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 from labkit.base.words import plural

@@ -1,7 +1,5 @@
 """Choose the sentences of a verdict that fit its limit, whole and by priority."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import IntEnum
 from typing import NamedTuple

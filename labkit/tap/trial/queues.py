@@ -1,7 +1,5 @@
 """Declare queues for other people's code, publish to them, and look into them."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable, Mapping
 from typing import Any

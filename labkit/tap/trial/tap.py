@@ -1,7 +1,5 @@
 """Tap the connections of other people's code."""
 
-from __future__ import annotations
-
 import pika
 
 from labkit.brokers.ownership import Ownership

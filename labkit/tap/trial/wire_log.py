@@ -1,7 +1,5 @@
 """Record what a program and RabbitMQ say to each other: the evidence by which the program is judged."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Decide when each task arrived. Where the file doesn't say, the start of the work stands in, and that is recorded."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import numpy as np

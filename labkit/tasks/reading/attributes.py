@@ -1,7 +1,5 @@
 """Read each task's key, class and priority from the columns of a table."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import unicodedata

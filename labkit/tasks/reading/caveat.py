@@ -1,7 +1,5 @@
 """A warning about how a file was read, which has to accompany every answer that is based on it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from labkit.tasks.reading.reading_error import Interface, advice

@@ -1,7 +1,5 @@
 """Tell from its values what a column can hold, for columns whose names don't say."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

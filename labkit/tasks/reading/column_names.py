@@ -1,7 +1,5 @@
 """Tell from a column's name what it holds: the vocabulary of job tables, queue libraries, CI systems and logs."""
 
-from __future__ import annotations
-
 import functools
 import re
 from dataclasses import dataclass

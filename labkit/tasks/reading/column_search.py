@@ -1,7 +1,5 @@
 """Find the candidate columns of a table, from nothing but its header and its first rows."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@
 read.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from labkit.base.words import some

@@ -1,7 +1,5 @@
 """Tell whether lines such as "0,5" are one column of fractions, or two columns with an arrival and a duration."""
 
-from __future__ import annotations
-
 import csv
 import re
 

@@ -1,7 +1,5 @@
 """Decide how long the work on each task took: from a column of durations, or from its start to its end."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import numpy as np

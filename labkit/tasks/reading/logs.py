@@ -5,8 +5,6 @@ Log messages between the rows of a table are recognized too, so that they can be
 Celery's lines may be color-coded, formatted as JSON, or prefixed by Docker, Kubernetes or journald.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 

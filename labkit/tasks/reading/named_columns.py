@@ -1,7 +1,5 @@
 """Assign the columns whose names are known to the arrival, the start, the end and the duration of a task."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

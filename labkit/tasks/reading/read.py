@@ -1,7 +1,5 @@
 """Read a workload from a file: each row is a task, with how long it took and, usually, when it arrived."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The error for a file that can't be read without help, with advice that suits each way of using the lab."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Literal

@@ -1,7 +1,5 @@
 """A recorded workload: when each task arrived and how long it took."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

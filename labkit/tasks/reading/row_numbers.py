@@ -3,8 +3,6 @@
 docs/own-system/plan.md has the rule.
 """
 
-from __future__ import annotations
-
 import re
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Read the workload of a saved run, which the lab's workers or a tap have recorded."""
 
-from __future__ import annotations
-
 import json
 from datetime import datetime, timedelta
 from pathlib import Path

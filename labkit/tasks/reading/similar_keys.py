@@ -3,8 +3,6 @@
 They stay separate, because IDs can differ in that way. Keys that differ only in Unicode normalization are the same key.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections import defaultdict

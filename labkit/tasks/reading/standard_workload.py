@@ -4,8 +4,6 @@ Each line has 18 numbers, -1 means unknown, and comments start with a semicolon.
 https://www.cs.huji.ac.il/labs/parallel/workload/swf.html.
 """
 
-from __future__ import annotations
-
 import io
 import itertools
 import re

@@ -1,7 +1,5 @@
 """Open a file, a DataFrame or a list of records as a table."""
 
-from __future__ import annotations
-
 import bz2
 import codecs
 import contextlib

@@ -1,7 +1,5 @@
 """Turn the candidate columns of a table into seconds on one time axis."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

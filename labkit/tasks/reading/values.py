@@ -1,7 +1,5 @@
 """Parse columns as seconds in every way in which their cells can be meant, until one way is left."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import warnings

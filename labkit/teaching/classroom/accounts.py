@@ -1,7 +1,5 @@
 """Create the users of a class on the broker: each may do everything in its own virtual hosts, and send votes."""
 
-from __future__ import annotations
-
 from labkit.brokers import Broker
 from labkit.errors import UsageError
 from labkit.lab.virtual_host import FOR_A_LEARNER, FOR_LESSONS, TENANTS

@@ -3,8 +3,6 @@
 The address doesn't have to be one of this machine's: a router, or Windows in front of WSL, may forward it.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import socket

@@ -4,8 +4,6 @@ A learner can rename a notebook, edit its cells or publish any message. So a mes
 and an answer from the course.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

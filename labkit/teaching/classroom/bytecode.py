@@ -4,8 +4,6 @@ A sandbox can't save bytecode, so each of its programs would compile them again.
 instead would take several times as long.
 """
 
-from __future__ import annotations
-
 import compileall
 import importlib
 import pkgutil

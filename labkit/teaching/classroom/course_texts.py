@@ -1,7 +1,5 @@
 """Read the predictions and the exercises' titles from the lessons' original notebooks, without running them."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import re

@@ -1,7 +1,5 @@
 """Read and rewrite a CSV file that a spreadsheet may have saved, without changing its delimiter or its encoding."""
 
-from __future__ import annotations
-
 import codecs
 import csv
 import io

@@ -4,8 +4,6 @@ The page opens on "How to join", and switches to the question when the first lea
 "Show what happened" once someone has run the unmodified experiment and its outcome cell.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Make the HTML of the views of the teacher's page: how to join, a question with its answers, the class's progress."""
 
-from __future__ import annotations
-
 from collections import Counter
 from html import escape
 from pathlib import Path

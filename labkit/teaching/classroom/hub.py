@@ -4,8 +4,6 @@ All servers run as the user who started the class, so only a ``sandbox`` keeps m
 https://jupyterhub.readthedocs.io
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

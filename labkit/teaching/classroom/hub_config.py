@@ -1,7 +1,5 @@
 """Configure JupyterHub: how members log in, and the environment of each member's server. JupyterHub runs this file."""
 
-from __future__ import annotations
-
 import atexit
 import json
 import os

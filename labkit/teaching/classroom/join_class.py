@@ -1,7 +1,5 @@
 """Join a class with a laptop that has its own lab: its notebooks then use the class's broker."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import socket

@@ -1,7 +1,5 @@
 """Receive what the notebooks of a class send (``labkit.lesson.votes``), in a thread."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import threading

@@ -1,7 +1,5 @@
 """Write a page to print and cut up, so that each learner gets to see only their own code."""
 
-from __future__ import annotations
-
 import re
 from html import escape, unescape
 from pathlib import Path

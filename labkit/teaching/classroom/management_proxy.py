@@ -9,8 +9,6 @@ gets: a ticket for the API, and a folder name for the UI's static files. Everyth
 fetched without the broker's credentials, so no spelling of a path can get more than the broker shows to anyone.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import hmac

@@ -4,8 +4,6 @@ The hub starts this program inside the member's sandbox. Everything that reads a
 the member controls its links, its Erlang scripts and the process IDs in its state files.
 """
 
-from __future__ import annotations
-
 import runpy
 import sys
 from pathlib import Path

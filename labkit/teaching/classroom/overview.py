@@ -1,7 +1,5 @@
 """Write the first pages of a class: the lessons, with the minutes that they take, and the teacher's plans."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

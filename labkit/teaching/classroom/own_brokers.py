@@ -6,8 +6,6 @@ metadata: "measured" if it measures the broker, or "administered" if it needs a 
 Exercises use the same broker as their lesson. After ``labkit join``, the private broker runs on the learner's laptop.
 """
 
-from __future__ import annotations
-
 import re
 
 from labkit.lesson.lesson_file import LAB_NAME

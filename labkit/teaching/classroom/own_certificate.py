@@ -3,8 +3,6 @@
 Standard library only, so a bad certificate is refused before the installation.
 """
 
-from __future__ import annotations
-
 import re
 import ssl
 import tempfile

@@ -6,8 +6,6 @@ such as one from an outdated version of the lab, counts on the teacher's page bu
 A column is named after the lesson and the exercise in the course, whatever the learner's notebook calls them.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

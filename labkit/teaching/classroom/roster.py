@@ -1,7 +1,5 @@
 """Keep the members of a class and their codes in a file, so that everybody finds their work again."""
 
-from __future__ import annotations
-
 import hmac
 import json
 import secrets

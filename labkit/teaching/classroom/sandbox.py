@@ -4,8 +4,6 @@ The network stays shared, because the server has to reach the hub and the broker
 https://github.com/containers/bubblewrap
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

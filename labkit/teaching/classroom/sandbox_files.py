@@ -3,8 +3,6 @@
 Every folder appears under its usual path, so the lab's programs need no other settings there.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 The server counts the answers from the moment it starts, so the page can be reloaded or opened on a second screen.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 A class has one for the hub's page, because JupyterHub's proxy in Python has no TLS, and two for the broker.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

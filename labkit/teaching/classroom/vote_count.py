@@ -1,7 +1,5 @@
 """Count what a class has answered, from the messages that its notebooks send (``labkit.lesson.votes``)."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field

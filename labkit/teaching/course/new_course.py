@@ -1,7 +1,5 @@
 """Create a course with the core lessons, the lecture, the playground, and an example of a new lesson and a scenario."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -8,8 +8,6 @@ Only the cells' metadata changes. Under the key ``labkit``, each code cell gets:
 - ``wording``: the lab's own options, if it reveals one of the lab's predictions that the teacher has edited.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import re

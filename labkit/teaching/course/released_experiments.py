@@ -3,8 +3,6 @@
 Courses keep the lessons of the release they were made with, so these don't count as a teacher's adaptations.
 """
 
-from __future__ import annotations
-
 # Results of ``originals.experiment_digest``, by the lesson and the cell that reports the experiment
 _DIGESTS = {
     ("01", "compute-outcome"): ["5a1fc27a21b8", "ad4ba3f2051c", "d623f5f90e32"],

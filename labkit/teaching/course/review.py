@@ -4,8 +4,6 @@ Problems are errors, outcomes that match none of the options, and solutions that
 reordering of reworded options can be detected, so the right answers are listed for the teacher to read.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Check an exercise's solution in a lesson's kernel, as if a learner had pasted it into the exercise's cell."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 from typing import Any

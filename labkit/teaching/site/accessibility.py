@@ -4,8 +4,6 @@ None of them has a setting or a template block for these elements, so the finish
 result with axe-core, and notice if a new version changes the markup.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -3,8 +3,6 @@
 This module is also a Sphinx extension that tidies up the signatures.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

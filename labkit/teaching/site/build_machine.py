@@ -1,7 +1,5 @@
 """Remove the ports, folders and host name of the machine that ran a lesson from the lesson's outputs."""
 
-from __future__ import annotations
-
 import re
 import socket
 

@@ -5,8 +5,6 @@ This also works from an installed package. Nothing is written into the course un
 Links to lessons that the course doesn't contain become plain text.
 """
 
-from __future__ import annotations
-
 import html
 import re
 import shutil

@@ -3,8 +3,6 @@
 The website shows the recorded example in place of controls that would need a kernel.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import nbformat

@@ -1,7 +1,5 @@
 """Turn the README into the website's home page."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -7,8 +7,6 @@ Whatever needs a broker is left out: *Try it* panels, questions about the manage
 An exercise keeps its starter code, hints and solution. A cell that opens the playground becomes a link to its scenario.
 """
 
-from __future__ import annotations
-
 import ast
 import html
 import re

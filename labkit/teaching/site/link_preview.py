@@ -4,8 +4,6 @@ The tags are those of https://ogp.me, which requires absolute URLs. Pages theref
 only if ``html_baseurl`` is set.
 """
 
-from __future__ import annotations
-
 import html
 import shutil
 import textwrap

@@ -1,7 +1,5 @@
 """Make the manual's relative links work on the website, which has only some of the repository's files."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from pathlib import PurePath

@@ -9,8 +9,6 @@ A notebook marks such things itself, in ways that Jupyter, VS Code and GitHub do
 Calls to an exercise's checker need no mark.
 """
 
-from __future__ import annotations
-
 import ast
 import html
 import re

@@ -3,8 +3,6 @@
 The experiment is in the lesson's ``opening.py``, and must not answer any of the lesson's predictions.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import os

@@ -1,7 +1,5 @@
 """Let all pictures on the website share one script and one style sheet. In a notebook, each carries its own copy."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

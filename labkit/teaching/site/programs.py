@@ -1,7 +1,5 @@
 """Find the programs that a lesson's cells save, and show them as listings."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Find what the API reference documents: the public modules, their names, and the members of their classes."""
 
-from __future__ import annotations
-
 import enum
 import functools
 import importlib

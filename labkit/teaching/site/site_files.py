@@ -1,7 +1,5 @@
 """Put a website that has been built into the folder that the user named."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from pathlib import Path
 

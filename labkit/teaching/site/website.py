@@ -1,7 +1,5 @@
 """Collect the executed lessons, the manual and the API reference, and build the website with Sphinx."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

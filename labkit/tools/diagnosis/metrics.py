@@ -1,7 +1,5 @@
 """Print a broker's queues, workers and counters, the findings about them, and the alert rules that would fire."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Mapping, Sequence

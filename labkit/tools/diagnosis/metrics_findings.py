@@ -1,7 +1,5 @@
 """Diagnose every queue that ``labkit metrics`` looks at, in the same way as ``labkit loads``."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Keep what the samples of one queue have shown: its balance, its findings, and the samples for the chart."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import replace
 

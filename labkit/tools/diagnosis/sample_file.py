@@ -1,7 +1,5 @@
 """Write a watch's samples to a CSV file as they arrive, so that the file is complete however the watch ends."""
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Mapping
 from datetime import datetime, timezone

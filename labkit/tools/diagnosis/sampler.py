@@ -4,8 +4,6 @@ A failed sample doubles the wait, and ``Retry-After`` is respected. The gap is h
 uses samples from both sides of it. ``labkit loads`` fails if no sample succeeds.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from datetime import datetime, timezone

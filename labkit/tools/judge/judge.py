@@ -1,7 +1,5 @@
 """``judge()``: run the trials of a program, and return a verdict for each."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import sys

@@ -3,8 +3,6 @@
 docs/own-system/judge.md describes the formats.
 """
 
-from __future__ import annotations
-
 import html
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass

@@ -1,7 +1,5 @@
 """Decide when each trial runs: as many as possible at the same time, and those that disturb others one by one."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 ``deploy`` and ``hang`` are skipped rather than inconclusive, so that a lack of evidence there can't break a build.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from functools import partial
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Put a plan's recommendation into words: the decision, its reason, its drawback, and what else to know."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Check a plan on the real broker: real workers do a busy part of the workload, sped up."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import overload

@@ -1,7 +1,5 @@
 """Hold what the simulations of a plan have found. The advice, the tables and the check only read this."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from labkit.results.comparisons.comparison import Comparison

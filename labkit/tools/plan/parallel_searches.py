@@ -1,7 +1,5 @@
 """Search for several strategies' smallest teams, on all cores if the plan is large."""
 
-from __future__ import annotations
-
 import contextlib
 import pickle
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Plan a workload: how long its tasks wait, for each number of workers and each prefetch."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Iterable, Sequence
 from pathlib import Path

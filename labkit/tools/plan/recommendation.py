@@ -1,7 +1,5 @@
 """Choose the strategy to recommend, by the rules in docs/own-system/plan.md."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 

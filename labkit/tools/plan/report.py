@@ -1,7 +1,5 @@
 """Present a plan: the decision in a title, its reasons in a sentence, and a table of all settings."""
 
-from __future__ import annotations
-
 import csv
 import io
 import math

@@ -1,7 +1,5 @@
 """Search for the smallest number of workers that is enough."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 

@@ -1,7 +1,5 @@
 """Check a recommendation on the real broker, by racing the best two strategies on the busiest stretch."""
 
-from __future__ import annotations
-
 import html
 import textwrap
 from collections.abc import Iterator

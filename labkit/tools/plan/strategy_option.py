@@ -1,7 +1,5 @@
 """Describe how one strategy does in a plan."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 

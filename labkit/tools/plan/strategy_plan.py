@@ -1,7 +1,5 @@
 """Compare strategies on a recorded workload with the model, and recommend one."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Lay out a plan of strategies: as tables for a terminal or a notebook, and as rows for CSV and JSON."""
 
-from __future__ import annotations
-
 import csv
 import html
 import io

@@ -1,7 +1,5 @@
 """Simulate one strategy with teams of different sizes, and find the smallest team that meets the target."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

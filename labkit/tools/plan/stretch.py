@@ -1,7 +1,5 @@
 """Cut the busiest stretch out of a workload, small enough to race on this computer in a given time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

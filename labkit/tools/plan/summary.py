@@ -1,7 +1,5 @@
 """Summarize a plan on one screen: the answer, the results closest to it, and every warning."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 

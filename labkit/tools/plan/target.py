@@ -1,7 +1,5 @@
 """The target for waiting times: "95% < 30s"."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Try a way of dispatching with teams of different sizes, each size once. Both kinds of plan get their numbers here."""
 
-from __future__ import annotations
-
 import itertools
 from abc import ABC, abstractmethod
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Compute the waiting times of a workload for numbers of workers and prefetches, each combination once."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """``labkit send`` and ``labkit worker`` in the test's own process, which saves half a second for each."""
 
-from __future__ import annotations
-
 import io
 import os
 import queue

@@ -1,7 +1,5 @@
 """The command line as a person uses it: programs in a terminal, their lines, and Ctrl-C."""
 
-from __future__ import annotations
-
 import os
 import queue
 import re

@@ -1,7 +1,5 @@
 """A storm on a cluster: single nodes are killed and frozen, too, and no task may ever be lost."""
 
-from __future__ import annotations
-
 import time
 
 from labkit.lab import Lab

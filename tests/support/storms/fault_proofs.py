@@ -3,8 +3,6 @@
 ``since`` is the number of events in the ledger when the fault was injected.
 """
 
-from __future__ import annotations
-
 import time
 
 from labkit.brokers import Broker

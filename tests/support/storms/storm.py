@@ -1,7 +1,5 @@
 """A storm: producers, workers, connections and the broker fail at random moments of a schedule drawn from a seed."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import threading

@@ -1,7 +1,5 @@
 """Decide how many workers there should be, from the management API's counts alone."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from labkit.compare.strategies.scaling.strategy import Autoscale

@@ -1,7 +1,5 @@
 """Poll the management API while a lane runs, and resize the lane's team."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from contextlib import closing

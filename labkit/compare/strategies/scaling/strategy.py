@@ -1,7 +1,5 @@
 """Define the ``autoscale`` strategy: its settings, and what it can't be combined with."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

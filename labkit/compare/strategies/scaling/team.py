@@ -1,7 +1,5 @@
 """Start and remove the workers of a scaled lane, and record each one's shift."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Sequence

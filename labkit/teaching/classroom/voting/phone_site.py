@@ -3,8 +3,6 @@
 Phones poll instead of staying connected, so one that wakes up has nothing to restore.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import secrets

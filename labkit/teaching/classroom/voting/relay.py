@@ -1,7 +1,5 @@
 """A Jupyter server extension that passes the slides' requests on to the voting server, behind Jupyter's login."""
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -1,7 +1,5 @@
 """Keep a presentation's questions and votes, and decide which question the phones see."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

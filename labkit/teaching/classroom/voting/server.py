@@ -1,7 +1,5 @@
 """Run the voting server in its own process, so that a busy room can't hold up JupyterLab or the kernel."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

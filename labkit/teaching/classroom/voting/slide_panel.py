@@ -1,7 +1,5 @@
 """Make the HTML that the slides get: how to vote and how many have voted, or the bars."""
 
-from __future__ import annotations
-
 import functools
 from urllib.parse import urlsplit
 

@@ -1,7 +1,5 @@
 """Load the Playground page's templates. They escape every value."""
 
-from __future__ import annotations
-
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 from sphinx.highlighting import PygmentsBridge

@@ -1,7 +1,5 @@
 """Put the Playground page together from the scenarios that ``write_scenario`` has saved."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Run a scenario on a real broker with every strategy that readers can pick for it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

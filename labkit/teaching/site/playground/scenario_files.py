@@ -3,8 +3,6 @@
 The browser applies none of the rules for verdicts: the files hold the finished HTML for every choice of strategies.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import itertools

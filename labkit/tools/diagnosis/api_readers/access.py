@@ -1,7 +1,5 @@
 """Find out what a user of the management API may see, and explain why if it isn't enough."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Collection

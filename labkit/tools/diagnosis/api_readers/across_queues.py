@@ -1,7 +1,5 @@
 """Work out what no single queue's numbers show: each worker's overall load, and how sibling queues compare."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 

@@ -4,8 +4,6 @@ If ``LABKIT_MANAGEMENT_URL`` has no login, the one in ``LABKIT_AMQP_URL`` is use
 on its whole cluster, so further URLs are only needed for failover.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from urllib.parse import SplitResult, parse_qs, unquote, urlsplit, urlunsplit

@@ -6,8 +6,6 @@ the columns that are needed, and a connection's name is requested only once.
 https://www.rabbitmq.com/docs/http-api-reference#pagination
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

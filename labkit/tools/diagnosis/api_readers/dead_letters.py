@@ -1,7 +1,5 @@
 """Work out where a queue's dead-lettered messages can go. https://www.rabbitmq.com/docs/dlx#routing"""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from labkit.management import Binding, Management, Queue, routing

@@ -3,8 +3,6 @@
 The exception is a user without the ``monitoring`` tag, who only sees other users' consumers at each queue's own URL.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import functools
 import re

@@ -1,7 +1,5 @@
 """What the management API says about a queue, its consumers and its broker at one moment."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -12,8 +12,6 @@ seconds of it are lost every ``CLEANUP_INTERVAL``; the margin allows for that if
 behavior was measured on RabbitMQ 3.13.7, 4.2.5 and 4.3.6. The balance starts over when the broker restarts.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Measure what a queue's recent readings show, once, for all symptoms and causes to share."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import re

@@ -3,8 +3,6 @@
 A worker is a connection. If it consumes from the queue on several channels, their counts are added up.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Select a window, which is a stretch of consecutive readings, and measure what happened in it."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Draw the load chart of watched queues, with a title that describes what is drawn."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

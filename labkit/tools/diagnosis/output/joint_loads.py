@@ -1,7 +1,5 @@
 """Merge the samples of several queues, so that each worker has one load across all of them."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Watch the workers of your own system from a notebook: the live load chart, with the table and the findings."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from labkit.base import checks

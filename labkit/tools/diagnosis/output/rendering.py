@@ -1,7 +1,5 @@
 """Turn the blocks of a report into lines of text, or into HTML."""
 
-from __future__ import annotations
-
 import html
 import textwrap
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 docs/own-system/loads.md describes the fields and the files.
 """
 
-from __future__ import annotations
-
 import base64
 import html
 import importlib.util

@@ -1,7 +1,5 @@
 """Show a watch in a terminal: a table that is redrawn in place, or in a pipe, a line for each new finding."""
 
-from __future__ import annotations
-
 import math
 import shutil
 import sys

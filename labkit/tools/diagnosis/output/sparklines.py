@@ -5,8 +5,6 @@ its own scale. A character shows the highest load in its period, rounded up, so 
 message disappears.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import sys

@@ -1,7 +1,5 @@
 """Describe a watch in words and tables, the answer first. ``rendering`` turns these into text or HTML."""
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Sequence

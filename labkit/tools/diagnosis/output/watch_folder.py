@@ -1,7 +1,5 @@
 """Save a watch in a folder: its samples as they arrive, and its report at the end."""
 
-from __future__ import annotations
-
 import uuid
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 No fix may discard messages. A message that keeps failing is moved to a dead-letter queue, where it can be examined.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

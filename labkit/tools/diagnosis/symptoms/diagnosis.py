@@ -1,7 +1,5 @@
 """Decide what a queue's readings show. This is a pure function of the readings, so it needs no broker or clock."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Literal, NamedTuple

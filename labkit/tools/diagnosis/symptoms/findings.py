@@ -1,7 +1,5 @@
 """What a watch can find, and a log of what it has found."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Literal

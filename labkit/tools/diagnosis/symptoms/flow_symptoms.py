@@ -1,7 +1,5 @@
 """The symptoms that a queue's own numbers show: messages that come back, or aren't being worked off."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import re

@@ -1,7 +1,5 @@
 """Look at a queue's symptoms together, so that one incident is one finding, and its causes fit the whole watch."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The symptoms of messages that leave a queue without an acknowledgement, and their causes."""
 
-from __future__ import annotations
-
 import itertools
 import re
 

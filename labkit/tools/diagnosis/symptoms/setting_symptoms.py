@@ -1,7 +1,5 @@
 """The symptoms in the state of the broker, and in the settings of a queue and its consumers."""
 
-from __future__ import annotations
-
 from labkit.base.words import listed, plural
 from labkit.management import Queue
 from labkit.tools.diagnosis.measuring.balance import waiting

@@ -1,7 +1,5 @@
 """The symptom of uneven load, and the signs that tell a worker with a backlog from a pool that is busy."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Two workers' numbers in the same response can be ten seconds apart. Anything tha
 their queue, must therefore be true in every reading of a longer period.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 docs/own-system/judge.md lists the changes.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping, Sequence

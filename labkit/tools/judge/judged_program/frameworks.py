@@ -1,7 +1,5 @@
 """Recognize task frameworks by their traffic: their helper queues, their retries, and their message formats."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ Braces other than {name}, {queue} and {url} are left alone. A path with spaces n
 'my app/worker.js'"``. A backslash is part of a path on Windows, and an escape character elsewhere.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import re
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 The app publishes the calls itself, so the messages have its own routing, options and headers.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import tempfile

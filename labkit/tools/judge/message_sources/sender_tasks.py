@@ -6,8 +6,6 @@ the message is binary or uses another unit, the sender runs once per duration. I
 the same in every copy. Without ``--failing-sender``, the failing task is bytes that aren't valid text.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Check the options that say where the judge's tasks come from, and get the tasks from there."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Turn a message that was seen on the wire into a task with placeholders."""
 
-from __future__ import annotations
-
 import copy
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Make the tasks that a program is tried with: the judge's own. ``user_tasks`` has those of the user."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Check the arguments with which the judge calls a Celery task or a dramatiq actor."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 docs/own-system/judge.md describes the format.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Turn the user's own tasks into messages for the trials: fill in their placeholders, and give each copy new ids."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import random

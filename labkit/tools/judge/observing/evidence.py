@@ -1,7 +1,5 @@
 """Count what happened to the tasks of a trial, and find those that were skipped or may have been done twice."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Sequence
 

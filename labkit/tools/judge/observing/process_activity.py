@@ -1,7 +1,5 @@
 """Watch which of a worker's child processes are active. Even a task that only sleeps wakes its process up twice."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

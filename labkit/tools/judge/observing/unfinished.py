@@ -1,7 +1,5 @@
 """Say why a program has not done all of its tasks, from what the wire and its output show."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labkit.base.words import plural

@@ -1,7 +1,5 @@
 """See if a program works on a task after acknowledging it, from the activity of its threads and processes (Linux)."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

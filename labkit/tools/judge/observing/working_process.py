@@ -6,8 +6,6 @@ requeued, just as when the whole program is killed. If it is a child, the parent
 Activity only suggests a candidate. The proof is to suspend it: a task that finishes anyway was running elsewhere.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Sequence

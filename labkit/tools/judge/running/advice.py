@@ -13,8 +13,6 @@ hold; "otherwise" means that no earlier step applies. That is how a setting that
 the advice.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 from collections.abc import Collection

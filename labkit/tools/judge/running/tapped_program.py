@@ -1,7 +1,5 @@
 """Start the program that is judged, as a process with a tap of its own: all connections there are the program's."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Mapping

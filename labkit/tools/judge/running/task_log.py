@@ -1,7 +1,5 @@
 """Record what happened to each task of a trial: which program got it, when, and how it was answered."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Sequence

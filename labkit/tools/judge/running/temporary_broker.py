@@ -1,7 +1,5 @@
 """A broker for the trials that restart RabbitMQ or block its publishers, which nothing else may be using."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import tempfile

@@ -4,8 +4,6 @@ The program may redeclare the queue, even with different arguments. Without perm
 queue with a hard-coded name must not exist yet, and its trials run one at a time.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Run one trial: declare a queue, start the program, publish tasks that it understands, wait, and count."""
 
-from __future__ import annotations
-
 import functools
 import threading
 import time

@@ -3,8 +3,6 @@
 An acknowledgement before the work proves nothing, so this also decides what the results of other trials are worth.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

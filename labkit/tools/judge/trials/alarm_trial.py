@@ -4,8 +4,6 @@ A worker that only consumes doesn't notice. One that publishes retries or result
 blocked connection, it can't know what RabbitMQ will still make of it. https://www.rabbitmq.com/docs/alarms
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

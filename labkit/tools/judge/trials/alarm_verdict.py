@@ -1,7 +1,5 @@
 """Say what a memory alarm did to a worker and its tasks. ``alarm_trial`` collects the evidence."""
 
-from __future__ import annotations
-
 from labkit.base.words import duration, plural
 from labkit.tools.judge.observing.unfinished import why_unfinished
 from labkit.tools.judge.running.task_log import TAKEN_BACK, TaskDelivery, TriedTask

@@ -4,8 +4,6 @@ Acknowledging only full batches causes a warning in ``early``. With any batching
 skipped.
 """
 
-from __future__ import annotations
-
 import time
 
 from labkit.base.words import duration

@@ -4,8 +4,6 @@ RabbitMQ stops reading from a connection that publishes, so it sees neither ackn
 connection until the alarm ends. https://www.rabbitmq.com/docs/connection-blocked
 """
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 from typing import Any

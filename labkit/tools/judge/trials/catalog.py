@@ -1,7 +1,5 @@
 """List the trials: for each its name, its title, and the function that runs it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 

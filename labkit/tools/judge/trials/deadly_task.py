@@ -5,8 +5,6 @@ the work if there is one, and otherwise to the whole program, which it restarts 
 https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling
 """
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Trials by faults: of the program's connection, its channel, its queue, and the broker."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from labkit.base.words import duration

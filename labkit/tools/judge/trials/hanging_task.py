@@ -4,8 +4,6 @@ Real time limits are minutes long, and the judge can't wait for them. So it offe
 TASK_TIME_LIMIT. A worker that keeps the task anyway gets only a warning, because its limit may just be longer.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from dataclasses import replace

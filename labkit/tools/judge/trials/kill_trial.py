@@ -3,8 +3,6 @@
 When memory runs out, the kernel usually kills only that child. docs/own-system/judge.md has the verdicts.
 """
 
-from __future__ import annotations
-
 import time
 
 from labkit.base.words import duration

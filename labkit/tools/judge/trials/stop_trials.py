@@ -3,8 +3,6 @@
 docs/own-system/judge.md has the verdicts.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from dataclasses import replace

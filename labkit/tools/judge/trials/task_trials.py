@@ -1,7 +1,5 @@
 """Trials by tasks alone: good ones, one that cannot be done, known ids, and a second worker that starts late."""
 
-from __future__ import annotations
-
 import time
 
 from labkit.base.words import plural
