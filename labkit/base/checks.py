@@ -9,6 +9,7 @@ import difflib
 import functools
 import inspect
 import math
+from annotationlib import Format
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from numbers import Integral, Real
 from typing import Any, TypeVar, cast
@@ -205,8 +206,9 @@ def known_settings(*passed_to: Callable[..., object]) -> Callable[[Function], Fu
 
 def _keywords(function: Callable[..., object]) -> list[str]:
     """Return the names of the arguments that can be passed by keyword."""
+    signature = inspect.signature(function, annotation_format=Format.STRING)
     return [
         name
-        for name, parameter in inspect.signature(function).parameters.items()
+        for name, parameter in signature.parameters.items()
         if name != "self" and parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
     ]

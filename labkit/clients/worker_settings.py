@@ -10,15 +10,13 @@ import inspect
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import Field, dataclass, field, fields
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, get_args
+from typing import Any, Literal, NamedTuple, TypeVar, get_args
 
 from labkit.base import checks
 from labkit.errors import UsageError
 from labkit.tasks.handlers import HANDLERS, Handler
 from labkit.tasks.typed_durations import parse_duration
-
-if TYPE_CHECKING:
-    from labkit.clients.retries import Retries
+lazy from labkit.clients.retries import Retries
 
 Ack = Literal["manual", "automatic", "forgotten"]
 AckWhen = Literal["after", "before"]
