@@ -79,7 +79,7 @@ class Ownership:
         try:
             state_directory()
             write_private(self._record, json.dumps(digests))
-        except (OSError, SetupError):
+        except OSError, SetupError:
             logger.debug("Can't record the files of %s", self._main, exc_info=True)
             with ignoring(OSError):
                 self._record.unlink()

@@ -119,7 +119,7 @@ def _prefix_of(*python: str) -> str | None:
             check=True,
         )
         return os.fsdecode(answer.stdout)
-    except (OSError, ValueError, subprocess.SubprocessError):
+    except OSError, ValueError, subprocess.SubprocessError:
         _logger.debug("Could not ask %s for its prefix", python[0], exc_info=True)
         return None
 
@@ -133,7 +133,7 @@ def _uvx_source() -> str | None:
     try:
         origin = json.loads(next(ROOT.glob("labkit-*.dist-info/direct_url.json")).read_bytes())
         address = urlsplit(str(origin["url"]))
-    except (StopIteration, OSError, ValueError, KeyError):
+    except StopIteration, OSError, ValueError, KeyError:
         _logger.debug("Could not read where the package came from", exc_info=True)
         return None
     if address.scheme != "ssh":  # a user name or password may be a token

@@ -26,7 +26,7 @@ def first_bytes(
         plain = socket.create_connection(
             (parameters.host, parameters.port), timeout=min(timeout, ANSWER_TIMEOUT)
         )
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         logger.debug("Could not connect to read the broker's greeting", exc_info=True)
         return None
     answer = b""

@@ -39,7 +39,7 @@ class StateFile:
             same_device = device == now[0] or state["directory"] == str(self.path.parent)
             ports = state.get("ports") or self._ports
             return state if inode == now[1] and same_device and ports.keys() == self._ports.keys() else {}
-        except (OSError, ValueError, TypeError, KeyError, AttributeError):
+        except OSError, ValueError, TypeError, KeyError, AttributeError:
             logger.debug("Could not read the broker's state file", exc_info=True)
             return {}
 

@@ -97,7 +97,7 @@ class MissingTasks:
         try:
             down = session.management.down_nodes()
             return any(one.leader in down for one in session.management.queues() if one.name in self._queues)
-        except (BrokerError, ManagementError):
+        except BrokerError, ManagementError:
             logger.debug("Could not look up the queues' leaders", exc_info=True)
             return True
 
@@ -109,7 +109,7 @@ class MissingTasks:
             unobserved = self.counters.unobserved_channels()
             self.others = self.others or bool(unobserved)
             return self.counters.clues(unobserved, others=self.others)
-        except (BrokerError, ManagementError):
+        except BrokerError, ManagementError:
             logger.debug("Could not read the broker's counters", exc_info=True)
             return None
 

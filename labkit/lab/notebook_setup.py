@@ -21,7 +21,7 @@ def find_broker(lesson: str, nodes: int | None, on_progress: ProgressCallback) -
     """Return the lab's broker, as ``brokers.find`` does. In a notebook, download RabbitMQ if there is none."""
     try:
         return brokers.find(nodes=nodes, lesson=lesson, on_progress=on_progress)
-    except (BrokerNotInstalledError, BrokerTooOldError):
+    except BrokerNotInstalledError, BrokerTooOldError:
         node = PrivateBroker(cluster=(nodes or requested_nodes()) > 1)
         if not in_notebook() or not provide_rabbitmq.is_needed(node.directory):
             raise

@@ -87,7 +87,7 @@ def abandon_if_interrupted(method: F) -> F:
     def call(lab: Any, *args: Any, **kwargs: Any) -> Any:
         try:
             return method(lab, *args, **kwargs)
-        except (KeyboardInterrupt, BrokenProgramError):
+        except KeyboardInterrupt, BrokenProgramError:
             lab.abandon()
             raise
 

@@ -431,7 +431,7 @@ def _is_missing(lab: Lab, queue: str) -> bool:
         lab.management.queue(queue)
     except QueueMissingError:
         return True
-    except (BrokerError, ManagementError):  # the next attempt asks again
+    except BrokerError, ManagementError:  # the next attempt asks again
         logger.debug("The broker is not answering yet", exc_info=True)
         return False
     return False

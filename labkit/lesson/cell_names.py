@@ -24,7 +24,7 @@ def names_in(source: str) -> CellNames:
     """Return the names in a cell; there are none if it isn't plain Python, as with a cell magic or a syntax error."""
     try:
         module = symtable.symtable(source, "cell", "exec")
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return CellNames()
     assigns = {symbol.get_name() for symbol in module.get_symbols() if symbol.is_assigned()}
     imports = {symbol.get_name() for symbol in module.get_symbols() if symbol.is_imported()}
@@ -37,7 +37,7 @@ def acts_on_lab(source: str) -> bool:
     """Return False if a cell needs the lab only for facts about the broker, or in functions that it merely defines."""
     try:
         statements = ast.parse(BROKER_FACT.sub("fact", source)).body
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return False
     ways_to_lab = {"lab"}
     for statement in statements:

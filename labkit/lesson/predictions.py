@@ -292,7 +292,7 @@ class _Number(Prediction):
                 number = float(text.replace(",", "" if thousands else ".")) if text else None
                 self.answer = int(number) if number is not None and number == int(number) else number
                 self._answered()
-            except (ValueError, OverflowError):  # not a number, or infinite
+            except ValueError, OverflowError:  # not a number, or infinite
                 self.answer = None
                 self._answered(f"“{text}” isn't a valid number.")
 

@@ -278,7 +278,7 @@ class LoadSampler(threading.Thread):
             listed = {queue.name: queue for queue in self._management.queues(common_prefix(self._queues))}
         except QueueMissingError:
             listed = {}
-        except (BrokerError, ManagementError):
+        except BrokerError, ManagementError:
             logger.debug("Could not sample the queues", exc_info=True)
             return {}
         self._missing_queues |= self._queue_totals.keys() - listed.keys()

@@ -75,7 +75,7 @@ class Pick:
             return setting.default
         try:
             return _parser(setting)(text)
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             if setting.metadata.get("check"):
                 return text  # the check says what is wrong with it
             what = f"{title_of(self.original)}: {text!r} isn't a valid value for {setting.name}."

@@ -336,7 +336,7 @@ def _made_for() -> dict[str, str]:
 def _read_stamp() -> dict[str, Any]:
     try:
         return dict(json.loads(STAMP.read_text(encoding="utf-8")))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         logger.debug("Could not read the record of the last installation", exc_info=True)
         return {}
 

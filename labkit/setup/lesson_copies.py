@@ -301,7 +301,7 @@ def _cells_in(content: bytes) -> list[tuple[str, str]] | None:
     try:
         cells = json.loads(content.decode("utf-8-sig"))["cells"]
         return [(cell["cell_type"], "".join(cell["source"])) for cell in cells]
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         logger.debug("Could not read a notebook", exc_info=True)
         return None
 

@@ -83,7 +83,7 @@ def provide(node: Path | None = None, *, yes: bool = False, download_only: bool 
 def _available(node: Path | None) -> RabbitMQ | None:
     try:
         return find_rabbitmq(node)
-    except (BrokerNotInstalledError, BrokerTooOldError):
+    except BrokerNotInstalledError, BrokerTooOldError:
         logger.debug("Found no usable RabbitMQ", exc_info=True)
         return None
 

@@ -161,7 +161,7 @@ class DepthCheck:
             return QueueDepth(found.message_count or 0, found.consumer_count or 0)
         except ChannelClosedByBroker as error:
             return QueueDepth(0, 0, exists=False) if error.reply_code == NOT_FOUND else None
-        except (AMQPError, LabError, OSError):
+        except AMQPError, LabError, OSError:
             logger.debug("Could not look for missing tasks", exc_info=True)
             self._connection = None
             return None

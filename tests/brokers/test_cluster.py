@@ -186,7 +186,7 @@ def test_messages_survive_a_stop_or_a_crash_of_all_nodes(shared_cluster, stopped
 def _count(cluster, name):
     try:
         return count(cluster, name)
-    except (LabError, pika.exceptions.AMQPError):  # its node has not recovered its queues yet
+    except LabError, pika.exceptions.AMQPError:  # its node has not recovered its queues yet
         return None
 
 

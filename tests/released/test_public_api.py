@@ -48,7 +48,7 @@ def broken_exports(exports):
     for path, before in exports.items():
         try:
             now = public_api.describe(public_api.look_up(path))
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             yield path
             continue
         yield from broken_calls(path, before["parameters"], now["parameters"])

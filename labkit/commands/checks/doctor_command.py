@@ -270,7 +270,7 @@ def _find_broker():
         from labkit import brokers
 
         return brokers.find(fetch=False)
-    except (ImportError, LabError):
+    except ImportError, LabError:
         logger.debug("Skipped a diagnosis", exc_info=True)
         return None
 

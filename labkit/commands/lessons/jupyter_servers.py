@@ -147,7 +147,7 @@ class JupyterLauncher:
             TimeoutError,
         ):  # it has the request, and replies only after its kernels exit
             logger.debug("JupyterLab did not reply to the shutdown request", exc_info=True)
-        except (OSError, ValueError):  # it is still starting, so it has no kernels
+        except OSError, ValueError:  # it is still starting, so it has no kernels
             logger.debug("Could not ask JupyterLab to shut down", exc_info=True)
             self._kill()
 
@@ -252,7 +252,7 @@ def wait_until_ready(jupyter: JupyterLauncher, page: str = FIRST_PAGE) -> str:
             # Another program at that port would not accept the token.
             _call(url, "api/status", jupyter.token)
             return f"{url}{page}?token={jupyter.token}"
-        except (OSError, ValueError):
+        except OSError, ValueError:
             time.sleep(0.1)
     lines = [
         line for line in log().read_text(encoding="utf-8", errors="replace").splitlines() if line.strip()

@@ -81,5 +81,5 @@ def content_type(text: str) -> str:
     """Return "application/json" for a JSON object, otherwise "text/plain"."""
     try:
         return "application/json" if isinstance(json.loads(text), dict) else "text/plain"
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return "text/plain"

@@ -91,7 +91,7 @@ def find_broker(yes: bool = False, install: bool = True, url: str | None = None)
     try:
         broker = brokers.find(fetch=False)
         return _with_image(broker, yes) if install else broker
-    except (BrokerNotInstalledError, BrokerTooOldError):
+    except BrokerNotInstalledError, BrokerTooOldError:
         if not install or not provide_rabbitmq.is_needed(node_directory()):
             raise
         provide_rabbitmq.provide(node_directory(), yes=yes)  # Docker answers, but can't get the image

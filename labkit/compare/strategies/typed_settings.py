@@ -42,5 +42,5 @@ def _parse_setting(strategy: TeamSettings, text: str) -> tuple[str, Any]:
         raise UsageError(f"The setting {name!r} has no value.", do=do)
     try:
         return name, known[name]["parse"](value)
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return name, value  # the setting's own check refuses it

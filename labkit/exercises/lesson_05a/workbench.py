@@ -96,7 +96,7 @@ class Workbench:
         with self.lab.channel("check") as channel:
             try:
                 publish(channel, QUEUE, [(body, PERSISTENT) for body in bodies])
-            except (pika.exceptions.UnroutableError, pika.exceptions.NackError):
+            except pika.exceptions.UnroutableError, pika.exceptions.NackError:
                 raise Failure(
                     f"The queue `{QUEUE}` was gone or full when the check published to it."
                 ) from None

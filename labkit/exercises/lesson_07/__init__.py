@@ -158,7 +158,7 @@ def settle(answer: Function) -> str:
         found = call_function(answer, count, list(frames))
         try:
             doubt, refused = (set(each) for each in found)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise Wrong(
                 f"Return two sets: in_doubt and refused. Your function returned {brief(found)}."
             ) from None

@@ -94,7 +94,7 @@ def status_in(response: requests.Response) -> str:
     """Return the report's status from the body of a response. An error page has none."""
     try:
         return str(response.json()["status"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return NO_STATUS
 
 

@@ -286,7 +286,7 @@ def _expect_function(answer: Any, functions: dict[str, list[str]]) -> None:
     )
     try:
         signature = inspect.signature(answer)
-    except (TypeError, ValueError):  # some built-in functions have none
+    except TypeError, ValueError:  # some built-in functions have none
         return
     names = functions[name]
     try:

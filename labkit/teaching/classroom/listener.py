@@ -50,7 +50,7 @@ class VoteListener:
             try:
                 with connect(self._parameters) as connection:
                     self._consume(connection)
-            except (LabError, AMQPError):  # the broker is restarting, or the class has ended
+            except LabError, AMQPError:  # the broker is restarting, or the class has ended
                 logger.debug("Lost the connection to the class's broker.", exc_info=True)
                 self._ended.wait(RECONNECT_DELAY)
 

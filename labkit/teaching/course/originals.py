@@ -133,7 +133,7 @@ def _statements(source: str) -> list[str]:
         source = source.partition("\n")[2]
     try:
         body = ast.parse(source).body
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return [source]
     return [ast.unparse(node) for node in body if not isinstance(node, ast.Import | ast.ImportFrom)]
 

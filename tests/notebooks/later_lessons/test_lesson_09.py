@@ -72,7 +72,7 @@ def with_its_own_error(nodes):
     while nodes:
         try:
             return pika.Connection(nodes.pop())
-        except (pika.exceptions.AMQPError, AMQPConnectorException, OSError):
+        except pika.exceptions.AMQPError, AMQPConnectorException, OSError:
             continue
     raise ConnectionError("No node is running.")
 

@@ -107,7 +107,7 @@ def describe(value):
 def hints(annotated):
     try:
         return typing.get_type_hints(annotated)
-    except (NameError, TypeError):  # a name that is imported for type checkers only
+    except NameError, TypeError:  # a name that is imported for type checkers only
         return {}
 
 

@@ -139,6 +139,6 @@ class _Vote(_NeedsKey):
             self.set_status(HTTPStatus.CONFLICT)
         except RoomFullError:
             self.set_status(HTTPStatus.FORBIDDEN)
-        except (ValueError, TypeError, KeyError, RecursionError):
+        except ValueError, TypeError, KeyError, RecursionError:
             self.set_status(HTTPStatus.BAD_REQUEST)
         self.finish(self._room.phone_state(self._voter))

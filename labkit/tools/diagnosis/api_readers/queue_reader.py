@@ -149,7 +149,7 @@ class QueueReader:
         """Return False if the queue's own URL doesn't work, as behind a proxy that decodes %2F."""
         try:
             return bool(self._read_directly(QueueId(self._api.vhost, self.exact[0]))[0])
-        except (ManagementError, AccessRefusedError):
+        except ManagementError, AccessRefusedError:
             return False
 
     def _read_directly(self, key: QueueId) -> tuple[dict[QueueId, Queue | None], Subscriptions]:

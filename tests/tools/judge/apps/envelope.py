@@ -40,7 +40,7 @@ def on_message(channel, method, properties, body):
         if task_id not in seen:
             time.sleep(seconds)
         seen.add(task_id)
-    except (AssertionError, AttributeError, ValueError, struct.error):
+    except AssertionError, AttributeError, ValueError, struct.error:
         channel.basic_reject(method.delivery_tag, requeue=False)
     else:
         channel.basic_ack(method.delivery_tag)

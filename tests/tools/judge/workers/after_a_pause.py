@@ -27,7 +27,7 @@ class AfterAPause(Worker):
             try:
                 self.work(body)
                 done.append(method.delivery_tag)
-            except (ValueError, KeyError):
+            except ValueError, KeyError:
                 channel.basic_reject(method.delivery_tag, requeue=False)
             since = time.monotonic()
 

@@ -228,7 +228,7 @@ class OnATimer(Worker):
     def handle(self, channel, method, properties, body):
         try:
             self.work(body)
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             self.fail(channel, method)
         else:
             self.finished.append(method.delivery_tag)
