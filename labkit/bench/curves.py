@@ -133,14 +133,14 @@ def _wait_with_simpy(strategy: str, gaps: list[float], durations: list[float], r
     }
     choose = choosers[strategy]
 
-    def publish() -> Generator[Any, Any, None]:
+    def publish() -> Generator[Any, Any]:
         for task, gap in enumerate(gaps):
             yield world.timeout(gap)
             queue = choose(task)
             loads[queue] += 1
             queues[queue].put((task, world.now))
 
-    def work(queue: int) -> Generator[Any, Any, None]:
+    def work(queue: int) -> Generator[Any, Any]:
         while True:
             task, arrival = yield queues[queue].get()
             waits.append(world.now - arrival)

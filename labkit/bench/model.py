@@ -94,12 +94,12 @@ def replay_with_simpy(arrivals: Seconds, seconds: Seconds) -> Seconds:
     durations = seconds.tolist()
     started = [0.0] * len(durations)
 
-    def publish() -> Generator[Any, Any, None]:
+    def publish() -> Generator[Any, Any]:
         for task, arrival in enumerate(arrivals.tolist()):
             yield world.timeout(max(0.0, arrival - world.now))
             queue.put(task)
 
-    def work() -> Generator[Any, Any, None]:
+    def work() -> Generator[Any, Any]:
         while True:
             task = yield queue.get()
             started[task] = world.now

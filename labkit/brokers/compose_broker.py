@@ -113,7 +113,7 @@ class ComposeBroker(LocalBroker):
         ]
         if not began:
             return None
-        return max(0.0, time.time() - min(began).replace(tzinfo=datetime.timezone.utc).timestamp())
+        return max(0.0, time.time() - min(began).replace(tzinfo=datetime.UTC).timestamp())
 
     def logs(self, lines: int = 100, *, node: str | None = None) -> str:
         services = self._services(self.select_nodes(node))

@@ -3,7 +3,7 @@
 import math
 import time
 from collections.abc import Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from labkit.base import checks
@@ -77,7 +77,7 @@ def finish(
 def _circumstances(session: LabSession, experiment: Experiment, seconds_per_dot: float) -> dict[str, Any]:
     return {
         "lesson": session.lesson,
-        "date": datetime.now(timezone.utc).isoformat(timespec="seconds"),
+        "date": datetime.now(UTC).isoformat(timespec="seconds"),
         "broker": session.broker.kind,
         "rabbitmq": session.overview.rabbitmq_version,
         "erlang": session.overview.erlang_version,

@@ -73,7 +73,7 @@ async def install(args: argparse.Namespace) -> None:
     )
     try:
         records = await asyncio.wait_for(solving, INDEX_TIMEOUT)
-    except asyncio.TimeoutError:
+    except TimeoutError:
         raise TimeoutError(f"the package index didn't arrive within {INDEX_TIMEOUT:.0f} s") from None
     records = [record for record in records if record.name.normalized not in args.without]
     progress = Progress(sum(record.size or 0 for record in records))

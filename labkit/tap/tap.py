@@ -388,7 +388,7 @@ class Tap(TcpProxy):
         try:
             lookup = self._loop.run_in_executor(None, program_on_port, port, self.port)
             return await asyncio.wait_for(lookup, LOOKUP_TIMEOUT)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             logger.debug("Looking up the program on port %d took too long", port)
             return ClientProgram()
         except Exception:  # the client waits for this, and can be recorded under another name

@@ -1,7 +1,7 @@
 """The same five tasks, as real job systems export them: each column gets its true meaning, or the doubt is reported."""
 
 import json
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import NamedTuple
 
 import pytest
@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from labkit import tasks
 from labkit.errors import UsageError
 
-NINE = datetime(2026, 11, 16, 9, tzinfo=timezone.utc).timestamp()
+NINE = datetime(2026, 11, 16, 9, tzinfo=UTC).timestamp()
 
 
 class Job(NamedTuple):
@@ -39,7 +39,7 @@ JOBS = [
 
 
 def iso(seconds):
-    return datetime.fromtimestamp(seconds, timezone.utc).isoformat()
+    return datetime.fromtimestamp(seconds, UTC).isoformat()
 
 
 def ms(seconds):

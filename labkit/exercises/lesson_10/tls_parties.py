@@ -35,7 +35,7 @@ def server_context(authority: trustme.CA, name: str, **more: Any) -> ssl.SSLCont
 
 def expired(authority: trustme.CA, name: str) -> ssl.SSLContext:
     """Return the context of a server whose certificate expired yesterday."""
-    now = datetime.datetime.now(datetime.timezone.utc)
+    now = datetime.datetime.now(datetime.UTC)
     return server_context(authority, name, not_before=now - 90 * DAY, not_after=now - DAY)
 
 

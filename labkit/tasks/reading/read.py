@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -181,7 +181,7 @@ def _workload(arrivals: Arrivals, durations: Durations) -> tuple[RecordedWorkloa
     began = None
     if first >= EARLIEST:
         arrived_at = _spread(arrived_at)
-        began = datetime.fromtimestamp(first, timezone.utc).replace(tzinfo=None)
+        began = datetime.fromtimestamp(first, UTC).replace(tzinfo=None)
     if arrivals.column:
         sentences = [_summary(len(order), last - first, began), f"The arrival time is {arrivals.source}"]
     else:

@@ -2,7 +2,7 @@
 
 import csv
 from collections.abc import Mapping
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from labkit.base.file_owners import FileKind
@@ -49,7 +49,7 @@ class SampleFile:
 
 
 def _times(seconds: float) -> dict[str, object]:
-    return {"time": datetime.now(timezone.utc).isoformat(timespec="seconds"), "seconds": f"{seconds:.1f}"}
+    return {"time": datetime.now(UTC).isoformat(timespec="seconds"), "seconds": f"{seconds:.1f}"}
 
 
 def _rows(queue: QueueId, reading: QueueReading) -> list[dict[str, object]]:

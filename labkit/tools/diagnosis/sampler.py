@@ -6,7 +6,7 @@ uses samples from both sides of it. ``labkit loads`` fails if no sample succeeds
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from labkit.errors import LabError, ManagementError
@@ -55,7 +55,7 @@ class QueueSampler:
         self.api = api
         self.reader = QueueReader(api, [queues] if isinstance(queues, str) else queues, all_vhosts=all_vhosts)
         self.has_slow_statistics = self.reader.access.overview.statistics_age > FRESH_AGE
-        self.started = datetime.now(timezone.utc)
+        self.started = datetime.now(UTC)
         self.seconds = 0.0
         self.samples = 0
         self.failure: LabError | None = None

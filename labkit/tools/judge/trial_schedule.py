@@ -41,7 +41,7 @@ class TrialRecord(NamedTuple):
 
 def run_trials(
     names: Sequence[str], make_runner: MakeRunner, cancelled: threading.Event
-) -> Generator[Finding, None, None]:
+) -> Generator[Finding]:
     """Run these trials, each with the runner that ``make_runner(name)`` returns, and yield the finding of each.
 
     The first one is always that of the timing, which decides what all others are worth. They begin when the program has

@@ -8,7 +8,7 @@ import re
 import socket
 import ssl
 import sys
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from urllib.parse import urlsplit
 
@@ -36,7 +36,7 @@ from labkit.teaching.classroom.own_certificate import load_certificate
 from labkit.teaching.classroom.roster import Roster
 
 NAME = "lab.example.edu"
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 ROOT_CA = trustme.CA()
 UNIVERSITY = ROOT_CA.create_child_ca()
 TRUSTING = ssl.create_default_context(cadata=ROOT_CA.cert_pem.bytes().decode())
