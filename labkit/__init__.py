@@ -25,37 +25,24 @@ if sys.version_info < (3, 15):
 
     sys.exit(old_python.advice())
 
-from typing import TYPE_CHECKING
+# An old Python can't parse `lazy import`, and this list has the same effect.
+__lazy_modules__ = [
+    "labkit.compare",
+    "labkit.lab",
+    "labkit.results",
+    "labkit.tap",
+    "labkit.tasks",
+    "labkit.tools.diagnosis.output.notebook_view",
+]
 
-from labkit.base.lazy import lazy_attributes
+import labkit.tap as tap  # noqa: F401
+from labkit.compare import Strategy
+from labkit.lab import Lab
+from labkit.lab import survival as survival
+from labkit.results import Run
+from labkit.results import tables as tables
+from labkit.tasks import Task
+from labkit.tools.diagnosis.output.notebook_view import watch_queue as watch_queue
 
 __version__ = "0.10.0"
 __all__ = ["Lab", "Run", "Strategy", "Task"]
-
-if TYPE_CHECKING:
-    from labkit.compare import Strategy
-    from labkit.lab import Lab
-    from labkit.lab import survival as survival
-    from labkit.results import Run
-    from labkit.results import tables as tables
-    from labkit.tasks import Task
-    from labkit.tools.diagnosis.output.notebook_view import watch_queue as watch_queue
-else:
-    __getattr__ = lazy_attributes(
-        __name__,
-        {
-            "Lab": "labkit.lab:Lab",
-            "Run": "labkit.results:Run",
-            "Strategy": "labkit.compare:Strategy",
-            "Task": "labkit.tasks:Task",
-            "compare": "labkit.compare:",
-            "survival": "labkit.lab.survival:",
-            "tables": "labkit.results.tables:",
-            "tap": "labkit.tap:",
-            "watch_queue": "labkit.tools.diagnosis.output.notebook_view:watch_queue",
-        },
-    )
-
-
-def __dir__():  # type: () -> list[str]
-    return sorted(set(globals()).union(__all__))

@@ -13,13 +13,12 @@ The ``judge`` fixture runs a worker under real faults and returns the results::
 # pytest loads this module in every run, so it imports the rest of the package only when a test needs it.
 
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    from labkit.brokers import Broker
-    from labkit.judge import Judgement
+lazy from labkit.brokers import Broker
+lazy from labkit.judge import Judgement
 
 
 @pytest.fixture(scope="session")

@@ -9,7 +9,6 @@ import difflib
 import functools
 import inspect
 import math
-from annotationlib import Format
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from numbers import Integral, Real
 from typing import Any, TypeVar, cast
@@ -204,11 +203,10 @@ def known_settings(*passed_to: Callable[..., object]) -> Callable[[Function], Fu
     return decorate
 
 
-def _keywords(function: Callable[..., object]) -> list[str]:
-    """Return the names of the arguments that can be passed by keyword."""
-    signature = inspect.signature(function, annotation_format=Format.STRING)
-    return [
-        name
-        for name, parameter in signature.parameters.items()
-        if name != "self" and parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
-    ]
+def _keywords(receiver: Callable[..., object]) -> list[str]:
+    """Return the names of a function's or a class's arguments.
+
+    ``inspect.signature`` would evaluate the annotations, and with them any lazy imports.
+    """
+    function = inspect.unwrap(receiver.__init__ if inspect.isclass(receiver) else receiver)
+    return [name for name in inspect.getargs(function.__code__).args if name != "self"]

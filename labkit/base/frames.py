@@ -2,12 +2,11 @@
 
 import math
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from pandas import DataFrame
 
 from labkit.errors import UsageError
-
-if TYPE_CHECKING:
-    from pandas import DataFrame
 
 TEXT = "text"  # pandas 3's "str", which pandas 2 has only under another name
 

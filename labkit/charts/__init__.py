@@ -8,51 +8,23 @@ Each chart function returns a ``Chart``, whose title states the finding. A noteb
 script, call its ``show`` method to open a window or ``savefig`` to write a file, or pass it to ``to_bytes``.
 """
 
-from typing import TYPE_CHECKING
-
-from labkit.base.lazy import lazy_attributes
-
-if TYPE_CHECKING:
-    from labkit.charts.backlogs.backlog_chart import backlog
-    from labkit.charts.comparisons.comparison_chart import comparison
-    from labkit.charts.comparisons.comparison_set import comparison_charts
-    from labkit.charts.drawing.chart import Chart, to_bytes
-    from labkit.charts.plans.plan_chart import plan
-    from labkit.charts.single_lessons.amounts_chart import amounts
-    from labkit.charts.single_lessons.detection_chart import detection
-    from labkit.charts.single_lessons.effects_chart import effects
-    from labkit.charts.single_lessons.failover_chart import failover
-    from labkit.charts.single_lessons.limits_chart import limits
-    from labkit.charts.single_lessons.survival_chart import survival
-    from labkit.charts.single_lessons.sweep_chart import sweep
-    from labkit.charts.studies.curves_chart import curves
-    from labkit.charts.timelines.timeline_chart import timeline
-    from labkit.charts.waiting_times.waits_chart import waits
-    from labkit.charts.worker_loads.loads_chart import loads
-else:
-    # Each chart is imported on first use, and matplotlib with the first one.
-    __getattr__ = lazy_attributes(
-        __name__,
-        {
-            "Chart": "labkit.charts.drawing.chart:Chart",
-            "amounts": "labkit.charts.single_lessons.amounts_chart:amounts",
-            "backlog": "labkit.charts.backlogs.backlog_chart:backlog",
-            "comparison": "labkit.charts.comparisons.comparison_chart:comparison",
-            "comparison_charts": "labkit.charts.comparisons.comparison_set:comparison_charts",
-            "curves": "labkit.charts.studies.curves_chart:curves",
-            "detection": "labkit.charts.single_lessons.detection_chart:detection",
-            "effects": "labkit.charts.single_lessons.effects_chart:effects",
-            "failover": "labkit.charts.single_lessons.failover_chart:failover",
-            "limits": "labkit.charts.single_lessons.limits_chart:limits",
-            "loads": "labkit.charts.worker_loads.loads_chart:loads",
-            "plan": "labkit.charts.plans.plan_chart:plan",
-            "survival": "labkit.charts.single_lessons.survival_chart:survival",
-            "sweep": "labkit.charts.single_lessons.sweep_chart:sweep",
-            "timeline": "labkit.charts.timelines.timeline_chart:timeline",
-            "to_bytes": "labkit.charts.drawing.chart:to_bytes",
-            "waits": "labkit.charts.waiting_times.waits_chart:waits",
-        },
-    )
+# Each chart is imported on first use, and matplotlib with the first one.
+lazy from labkit.charts.backlogs.backlog_chart import backlog
+lazy from labkit.charts.comparisons.comparison_chart import comparison
+lazy from labkit.charts.comparisons.comparison_set import comparison_charts
+lazy from labkit.charts.drawing.chart import Chart, to_bytes
+lazy from labkit.charts.plans.plan_chart import plan
+lazy from labkit.charts.single_lessons.amounts_chart import amounts
+lazy from labkit.charts.single_lessons.detection_chart import detection
+lazy from labkit.charts.single_lessons.effects_chart import effects
+lazy from labkit.charts.single_lessons.failover_chart import failover
+lazy from labkit.charts.single_lessons.limits_chart import limits
+lazy from labkit.charts.single_lessons.survival_chart import survival
+lazy from labkit.charts.single_lessons.sweep_chart import sweep
+lazy from labkit.charts.studies.curves_chart import curves
+lazy from labkit.charts.timelines.timeline_chart import timeline
+lazy from labkit.charts.waiting_times.waits_chart import waits
+lazy from labkit.charts.worker_loads.loads_chart import loads
 
 __all__ = [
     "Chart",

@@ -7,16 +7,19 @@ in step with the fields. This module needs only the standard library.
 
 import functools
 import inspect
+from annotationlib import Format
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import Field, dataclass, field, fields
 from types import MappingProxyType
-from typing import Any, Literal, NamedTuple, TypeVar, get_args
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, get_args
 
 from labkit.base import checks
 from labkit.errors import UsageError
 from labkit.tasks.handlers import HANDLERS, Handler
 from labkit.tasks.typed_durations import parse_duration
-lazy from labkit.clients.retries import Retries
+
+if TYPE_CHECKING:  # a dataclass would resolve a lazy import, and this one needs pika
+    from labkit.clients.retries import Retries
 
 Ack = Literal["manual", "automatic", "forgotten"]
 AckWhen = Literal["after", "before"]
@@ -298,7 +301,7 @@ def option_words(settings: Mapping[str, Any]) -> list[str]:
 
 def takes_settings(function: F) -> F:
     """Show in a function's signature the settings that it takes as ``**settings``."""
-    signature = inspect.signature(function)
+    signature = inspect.signature(function, annotation_format=Format.STRING)
     *own, settings = signature.parameters.values()
     more = [
         inspect.Parameter(

@@ -11,10 +11,7 @@ across seeds and across the values of one setting.
 # `model_check` checks the model on a broker, for plans and studies.
 # `support` says which settings take effect where.
 
-from typing import TYPE_CHECKING
-
 import labkit.compare.strategies.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
-from labkit.base.lazy import lazy_attributes
 from labkit.compare.compare import compare
 from labkit.compare.course_file import load_course
 from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
@@ -28,13 +25,8 @@ from labkit.compare.strategies.strategy import STRATEGIES, TYPES, Strategy
 from labkit.lab.fault_schedule import Fault
 from labkit.results.comparisons.comparison import Comparison, Result
 
-if TYPE_CHECKING:
-    from labkit.compare.studies.study import Study, study
-else:
-    # Studies load NumPy and joblib, which every Lab and the judge would otherwise wait for.
-    __getattr__ = lazy_attributes(
-        __name__, {name: f"labkit.compare.studies.study:{name}" for name in ("Study", "study")}
-    )
+# Studies load NumPy and joblib, which every Lab and the judge would otherwise wait for.
+lazy from labkit.compare.studies.study import Study, study
 
 __all__ = [
     "SCENARIOS",

@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from ssl import SSLContext
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
@@ -55,12 +55,10 @@ from labkit.programs.programs_by_name import ProgramsByName
 from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 from labkit.tasks.handlers import HANDLERS, Handler
-
-if TYPE_CHECKING:
-    from labkit.compare import Comparison, Race, RaceObserver, Scenario, Strategy
-    from labkit.compare.racing.worker_pool import WorkerKind
-    from labkit.compare.scenarios import Focus
-    from labkit.lab.lab_tap import LabTap
+lazy from labkit.compare import Comparison, Race, RaceObserver, Scenario, Strategy
+lazy from labkit.compare.racing.worker_pool import WorkerKind
+lazy from labkit.compare.scenarios import Focus
+lazy from labkit.lab.lab_tap import LabTap
 
 WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name

@@ -1,7 +1,7 @@
 """The taps of a lab, which record in the ledger of the running experiment, and what to do if a port is taken."""
 
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pika
 
@@ -12,9 +12,7 @@ from labkit.lab.lab_session import LabSession
 from labkit.ledger import Ledger
 from labkit.management.api_objects import Channel
 from labkit.management.topology import Topology
-
-if TYPE_CHECKING:
-    from labkit.lab.lab_tap import LabTap
+lazy from labkit.lab.lab_tap import LabTap
 
 GLOBAL_QOS_DENIED = (
     4,

@@ -3,13 +3,10 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from itertools import islice
-from typing import TYPE_CHECKING
 
 from labkit.ledger.roster import Roster, Subscriptions
 from labkit.ledger.worker_setup import Subscription as Subscription
-
-if TYPE_CHECKING:
-    from labkit.management.api_objects import Queue
+lazy from labkit.management.api_objects import Queue
 
 MAX_TASKS = 20_000  # a tap may run for days
 MAX_QUEUES = 1000

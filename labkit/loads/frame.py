@@ -3,15 +3,14 @@
 from collections.abc import Iterator
 from dataclasses import replace
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from pandas import DataFrame
 
 from labkit.base.frames import TEXT, frame_of_rows
 from labkit.loads.load import COUNTED
 from labkit.loads.samples import Sample, SampledLoads
 from labkit.loads.series import LoadSeries
-
-if TYPE_CHECKING:
-    from pandas import DataFrame
 
 COUNTS = (
     "unacknowledged",

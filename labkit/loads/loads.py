@@ -2,7 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from pandas import DataFrame
 
 from labkit.base.words import plural
 from labkit.errors import SavedRunError
@@ -10,9 +12,6 @@ from labkit.ledger import Ledger
 from labkit.loads.load import Balance, Load, total
 from labkit.loads.reconcile import Reconciliation, expected_loads, reconcile
 from labkit.loads.samples import Depth, QueueSample, Sample, SampledLoads
-
-if TYPE_CHECKING:
-    from pandas import DataFrame
 
 
 class Loads(SampledLoads):

@@ -5,7 +5,7 @@ import html
 import threading
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from weakref import WeakSet
 
 from labkit.base import notebook
@@ -19,9 +19,7 @@ from labkit.panels import markup
 from labkit.panels.experiment import PanelExperiment
 from labkit.panels.hands_on_setup import Edition
 from labkit.panels.runner import STOP_TIMEOUT, Runner
-
-if TYPE_CHECKING:
-    from labkit.panels.hands_on_panel import HandsOnPanel
+lazy from labkit.panels.hands_on_panel import HandsOnPanel
 
 NEEDS_LAB = "To use the controls, start the lab with python3 -m labkit, open this lesson, and run this cell."
 

@@ -5,7 +5,6 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit import tasks
 from labkit.base import checks
@@ -16,9 +15,7 @@ from labkit.errors import UsageError
 from labkit.tasks import WORKLOADS, Task
 from labkit.tasks.typed_costs import SECONDS_PER_DOT
 from labkit.tasks.typed_durations import has_durations
-
-if TYPE_CHECKING:
-    from labkit.tasks.reading.recorded import RecordedWorkload
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
 
 COSTS = "costs"
 FILE = "your file"

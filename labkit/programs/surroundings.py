@@ -2,17 +2,15 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 import pika
 
 from labkit.brokers import Broker
 from labkit.brokers.ownership import Ownership
 from labkit.programs.program import Program
-
-if TYPE_CHECKING:
-    from labkit.tap import TappedConnection
-    from labkit.tap.traffic_recorder import WorkWatcher
+lazy from labkit.tap import TappedConnection
+lazy from labkit.tap.traffic_recorder import WorkWatcher
 
 
 class BrokerSession(Protocol):

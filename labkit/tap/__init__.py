@@ -9,24 +9,9 @@ latency.
 # applies the faults), and connection_observer decodes it: amqp_frames → protocol_state → connection_recorder → the
 # ledger. retries recognizes a new message as another attempt at a known task.
 
-from typing import TYPE_CHECKING
-
-from labkit.base.lazy import lazy_attributes
-
-if TYPE_CHECKING:
-    from labkit.tap.tap import Tap
-    from labkit.tap.tapped_connection import TapParameters, TappedConnection
-    from labkit.tap.tcp_proxy import TcpProxy
-else:
-    # A lab that opens no tap needs only a few of this package's modules.
-    __getattr__ = lazy_attributes(
-        __name__,
-        {
-            "Tap": "labkit.tap.tap:Tap",
-            "TapParameters": "labkit.tap.tapped_connection:TapParameters",
-            "TappedConnection": "labkit.tap.tapped_connection:TappedConnection",
-            "TcpProxy": "labkit.tap.tcp_proxy:TcpProxy",
-        },
-    )
+# A lab that opens no tap needs only a few of this package's modules.
+lazy from labkit.tap.tap import Tap
+lazy from labkit.tap.tapped_connection import TapParameters, TappedConnection
+lazy from labkit.tap.tcp_proxy import TcpProxy
 
 __all__ = ["Tap", "TapParameters", "TappedConnection", "TcpProxy"]

@@ -23,7 +23,7 @@ Example:
     [5.0, 1.0, 5.0, 1.0]
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.tasks.poisson_arrivals import poisson
 from labkit.tasks.reading.reading_error import ReadingError
@@ -55,8 +55,9 @@ from labkit.tasks.workloads import (
     workload,
 )
 
-if TYPE_CHECKING:
-    from labkit.tasks.reading.recorded import RecordedWorkload
+# Workers start without pandas and NumPy.
+lazy from labkit.tasks.reading.read import read as _read
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
 
 
 def read(source: Any, **reading: Any) -> RecordedWorkload:
@@ -97,20 +98,7 @@ def read(source: Any, **reading: Any) -> RecordedWorkload:
         >>> recorded.arrivals.tolist(), recorded.seconds.tolist()
         ([0.0, 4.0], [1.5, 0.5])
     """
-    from labkit.tasks.reading.read import read  # pandas, for those who have a file
-
-    return read(source, **reading)
-
-
-if not TYPE_CHECKING:
-
-    def __getattr__(name: str) -> type:
-        """Import RecordedWorkload on first use, so that workers start without NumPy."""
-        if name != "RecordedWorkload":
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        from labkit.tasks.reading.recorded import RecordedWorkload
-
-        return RecordedWorkload
+    return _read(source, **reading)
 
 
 __all__ = [

@@ -2,6 +2,7 @@
 
 import functools
 import inspect
+from annotationlib import Format
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, ParamSpec
@@ -31,7 +32,7 @@ class _Generated(list[Task]):
 
 def remembered(make: Callable[Options, list[Task]]) -> Callable[Options, list[Task]]:
     """Decorate a function that generates a workload, so that ``pattern_of`` recognizes its result."""
-    signature = inspect.signature(make)
+    signature = inspect.signature(make, annotation_format=Format.STRING)
 
     @functools.wraps(make)
     def generate(*arguments: Options.args, **options: Options.kwargs) -> list[Task]:

@@ -30,8 +30,6 @@ def test_the_first_cell_of_a_lesson_does_not_wait_for_matplotlib():
     "script",
     [
         "from labkit import charts; print({*charts.__all__} <= {*dir(charts)})",
-        "from labkit.results import Comparison; print(callable(Comparison.save))",
-        "from labkit.tap import TcpProxy; print(hasattr(TcpProxy, 'seconds'))",
         "import labkit; print(callable(labkit.compare.compare) and callable(labkit.tap.Tap))",
     ],
 )

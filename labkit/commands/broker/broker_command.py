@@ -8,15 +8,12 @@ import argparse
 import os
 from collections.abc import Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING
 
 from labkit.base.progress import say
 from labkit.commands.shared import arguments
 from labkit.errors import LabError
 from labkit.setup import bootstrap
-
-if TYPE_CHECKING:
-    from labkit.brokers import Broker, Status
+lazy from labkit.brokers import Broker, Status
 
 DOWN = 3  # the exit status when the broker is down, as init scripts have it
 MOVED = "the lab's folder was moved, so RabbitMQ can't find its files; run `python3 -m labkit broker start`"

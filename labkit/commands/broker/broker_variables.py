@@ -7,7 +7,6 @@ import json
 import ssl
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit.base.ca_file import for_any_client
 from labkit.base.log import ignoring
@@ -15,9 +14,7 @@ from labkit.base.paths import require_trusted_owner, state_directory, state_path
 from labkit.base.shared_files import write_if_changed
 from labkit.base.typed_commands import as_typed
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, LabError
-
-if TYPE_CHECKING:
-    from labkit.brokers import Broker
+lazy from labkit.brokers import Broker
 
 
 def variables_for(broker: Broker) -> dict[str, str]:

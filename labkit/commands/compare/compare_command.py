@@ -17,7 +17,7 @@ import argparse
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.base.progress import say, waiting
 from labkit.base.words import listed
@@ -36,10 +36,8 @@ from labkit.commands.shared import arguments
 from labkit.commands.shared.invalid_arguments import blaming_arguments
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
-
-if TYPE_CHECKING:
-    from labkit.compare import Comparison, ComparisonPlan
-    from labkit.compare.preparation.rough_plan import RoughPlan
+lazy from labkit.compare import Comparison, ComparisonPlan
+lazy from labkit.compare.preparation.rough_plan import RoughPlan
 
 MAX_REPLAYED_TASKS = 50_000  # for the estimate; a larger file is first judged by a sample
 

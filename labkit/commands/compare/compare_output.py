@@ -6,13 +6,10 @@ import textwrap
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit.base.progress import say
 from labkit.base.words import listed, plural
-
-if TYPE_CHECKING:
-    from labkit.compare import Comparison, ComparisonPlan
+lazy from labkit.compare import Comparison, ComparisonPlan
 
 
 def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:

@@ -3,12 +3,10 @@
 import argparse
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.errors import UsageError
-
-if TYPE_CHECKING:
-    from labkit.compare import ComparisonPlan
+lazy from labkit.compare import ComparisonPlan
 
 EXTRA_RUN_TIME = 600.0  # seconds that a run may take beyond three times the estimate, which is only a guess
 

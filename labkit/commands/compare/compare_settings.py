@@ -4,16 +4,14 @@ import argparse
 import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.base.log import ignoring
 from labkit.base.words import called, listed
 from labkit.commands.compare.compare_output import say_wrapped
 from labkit.commands.compare.reading_options import parse_speeds, read_workload
 from labkit.errors import UsageError
-
-if TYPE_CHECKING:
-    from labkit.compare import Strategy
+lazy from labkit.compare import Strategy
 
 DEFAULT_WORKLOAD = "alternating"
 MAX_TITLE_LENGTH = 40  # characters

@@ -5,7 +5,7 @@ import contextlib
 import shutil
 import sys
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.base.progress import say, waiting
 from labkit.base.streams import ask
@@ -14,10 +14,8 @@ from labkit.commands.compare.compare_settings import has_file
 from labkit.commands.shared import arguments
 from labkit.commands.shared.invalid_arguments import blaming_arguments
 from labkit.errors import UsageError
-
-if TYPE_CHECKING:
-    from labkit.compare import Study
-    from labkit.compare.studies.design import Design
+lazy from labkit.compare import Study
+lazy from labkit.compare.studies.design import Design
 
 RACE_OPTIONS = ("in_turn", "speed_up")
 

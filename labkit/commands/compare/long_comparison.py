@@ -4,7 +4,6 @@ import argparse
 import sys
 from collections.abc import Iterable
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from labkit.base.progress import say
 from labkit.base.streams import ask
@@ -12,10 +11,8 @@ from labkit.base.typed_commands import join_command
 from labkit.base.words import listed
 from labkit.commands.compare.reading_options import READING_OPTIONS
 from labkit.errors import UsageError
-
-if TYPE_CHECKING:
-    from labkit.compare import ComparisonPlan
-    from labkit.compare.preparation.rough_plan import RoughPlan
+lazy from labkit.compare import ComparisonPlan
+lazy from labkit.compare.preparation.rough_plan import RoughPlan
 
 # The options that a simulation has in common with a race, by their names in the parsed arguments
 SHARED_OPTIONS = (

@@ -2,12 +2,9 @@
 
 import argparse
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit.errors import UsageError
-
-if TYPE_CHECKING:
-    from labkit.tasks.reading.recorded import RecordedWorkload
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
 
 COLUMNS = {
     "arrival": "when a task entered the queue, or 'none'",

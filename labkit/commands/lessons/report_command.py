@@ -12,7 +12,6 @@ import os
 import sys
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
 from labkit.base import run_command
@@ -27,10 +26,8 @@ from labkit.errors import SetupError, UsageError
 from labkit.setup import system_packages
 from labkit.setup.course_folder import NOTEBOOKS, lesson_folder
 from labkit.setup.lesson_copies import Copies, copies_folder
-
-if TYPE_CHECKING:
-    from labkit.lesson.handout import ExecutedNotebook
-    from labkit.lesson.handout.saved_work import SavedWork
+lazy from labkit.lesson.handout import ExecutedNotebook
+lazy from labkit.lesson.handout.saved_work import SavedWork
 
 SECONDS_EACH = 45  # that a lesson takes on two cores
 PRINT_IT_YOURSELF = (

@@ -9,7 +9,6 @@ import contextlib
 import importlib
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit.base.paths import hub_user
 from labkit.base.ports import LOOPBACK, port_free
@@ -25,10 +24,8 @@ from labkit.setup import bootstrap
 from labkit.setup.course_folder import current_course, supporting_files
 from labkit.setup.jupyter_settings import FIRST_PORT, lesson_page
 from labkit.setup.lesson_copies import Copies
-
-if TYPE_CHECKING:
-    from labkit.brokers import Broker
-    from labkit.teaching.classroom.voting.server import VotingServer
+lazy from labkit.brokers import Broker
+lazy from labkit.teaching.classroom.voting.server import VotingServer
 
 # Only the playground needs Voila's server extension, which takes a fifth of the server's start.
 WITHOUT_VOILA = "--ServerApp.jpserver_extensions=voila.server_extension=False"

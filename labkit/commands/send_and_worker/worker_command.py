@@ -15,7 +15,9 @@ import argparse
 import os
 import time
 from dataclasses import Field
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from pika.connection import Parameters
 
 from labkit.base.location import SERVES
 from labkit.base.progress import say
@@ -23,13 +25,9 @@ from labkit.clients.worker_settings import option_name, options
 from labkit.commands.shared import arguments
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
-
-if TYPE_CHECKING:
-    from pika.connection import Parameters
-
-    from labkit.brokers import Broker
-    from labkit.clients.worker import Worker
-    from labkit.clients.worker_listener import Listener
+lazy from labkit.brokers import Broker
+lazy from labkit.clients.worker import Worker
+lazy from labkit.clients.worker_listener import Listener
 
 DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 POLL_INTERVAL = 0.05  # seconds between two checks that the worker still runs

@@ -5,7 +5,7 @@ import contextlib
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from labkit.base.log import ignoring
 from labkit.base.paths import state_path
@@ -14,10 +14,7 @@ from labkit.errors import BrokerDownError, BrokerNotInstalledError, BrokerTooOld
 from labkit.setup import bootstrap, conda_forge, consent, provide_rabbitmq
 from labkit.setup.docker_cli import engine_answers, has_image
 from labkit.tasks.typed_durations import parse_duration
-
-if TYPE_CHECKING:
-    from labkit.brokers import Broker
-
+lazy from labkit.brokers import Broker
 
 N = TypeVar("N", int, float)
 QUEUE = "task_queue"  # as in RabbitMQ's tutorial two

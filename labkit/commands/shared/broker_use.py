@@ -14,7 +14,6 @@ import os
 import shutil
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit.base import processes
 from labkit.base.log import ignoring
@@ -22,9 +21,7 @@ from labkit.base.paths import not_writable, state_directory, write_private
 from labkit.base.progress import say_if_possible
 from labkit.base.shared_files import read_shared
 from labkit.commands.shared.interrupts import ignore_interrupts, single_interrupt
-
-if TYPE_CHECKING:
-    from labkit.brokers import Broker
+lazy from labkit.brokers import Broker
 
 
 def register(broker: Broker) -> bool:

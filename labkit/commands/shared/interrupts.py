@@ -5,13 +5,10 @@ import signal
 import threading
 from collections.abc import Callable, Iterator
 from types import FrameType
-from typing import TYPE_CHECKING
 
 SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
 
-
-if TYPE_CHECKING:
-    Handler = Callable[[int, FrameType | None], object]
+type Handler = Callable[[int, FrameType | None], object]
 
 
 def _handlers() -> dict[int, Handler]:

@@ -30,7 +30,6 @@ from collections.abc import Mapping
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit.base.log import ignoring, logger
 from labkit.base.paths import state_directory, state_path
@@ -42,12 +41,10 @@ from labkit.commands.shared.interrupts import deferred_interrupts
 from labkit.errors import LabError, PortTakenError, UsageError
 from labkit.setup import bootstrap
 from labkit.tasks.typed_durations import parse_duration
-
-if TYPE_CHECKING:
-    from labkit.brokers import Broker
-    from labkit.commands.tap.tap_table import TapTable
-    from labkit.ledger import Ledger
-    from labkit.tap import Tap
+lazy from labkit.brokers import Broker
+lazy from labkit.commands.tap.tap_table import TapTable
+lazy from labkit.ledger import Ledger
+lazy from labkit.tap import Tap
 
 RUNS = "runs"  # the folder in .labkit/
 REFRESH_INTERVAL = 0.25  # seconds

@@ -12,7 +12,6 @@ import os
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit.base.ports import port_free
 from labkit.base.progress import say, say_if_possible, waiting
@@ -25,11 +24,9 @@ from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import current_course, notebooks_in
 from labkit.teaching.classroom.own_certificate import OwnCertificate, load_certificate
-
-if TYPE_CHECKING:
-    from labkit.teaching.classroom.hub import Hub
-    from labkit.teaching.classroom.roster import Roster
-    from labkit.teaching.classroom.sandbox import Sandbox
+lazy from labkit.teaching.classroom.hub import Hub
+lazy from labkit.teaching.classroom.roster import Roster
+lazy from labkit.teaching.classroom.sandbox import Sandbox
 
 HOME = bootstrap.STATE / "class"
 FIRST_PORT = 8000

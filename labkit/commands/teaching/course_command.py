@@ -9,7 +9,6 @@ import argparse
 import os
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
@@ -23,9 +22,7 @@ from labkit.commands.shared import arguments
 from labkit.errors import LabError
 from labkit.setup import course_folder
 from labkit.setup.lesson_copies import Copies
-
-if TYPE_CHECKING:
-    from labkit.teaching.course.review import CellFinding
+lazy from labkit.teaching.course.review import CellFinding
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -11,16 +11,14 @@ import json
 import os
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.base.file_owners import FileKind
 from labkit.base.progress import say
 from labkit.commands.shared import arguments
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
-
-if TYPE_CHECKING:
-    from labkit.judge import Judgement
+lazy from labkit.judge import Judgement
 
 # The names in labkit.judge.TRIALS, which cannot be imported before its packages are installed.
 TRIALS = (

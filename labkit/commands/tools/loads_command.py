@@ -6,7 +6,6 @@ if that cuts --seconds short. See docs/own-system/loads.md.
 
 import argparse
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labkit.base.progress import say_if_possible
 from labkit.commands.shared import arguments
@@ -14,10 +13,8 @@ from labkit.commands.shared.interrupts import deferred_interrupts
 from labkit.commands.shared.invalid_arguments import blaming_arguments
 from labkit.errors import ManagementError
 from labkit.setup import bootstrap
-
-if TYPE_CHECKING:
-    from labkit.tools.diagnosis.output.watch_folder import WatchFolder
-    from labkit.tools.diagnosis.sampler import QueueSampler
+lazy from labkit.tools.diagnosis.output.watch_folder import WatchFolder
+lazy from labkit.tools.diagnosis.sampler import QueueSampler
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -22,7 +22,7 @@ import shutil
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.commands.compare.compare_output import print_saved, say_wrapped, wrapped
 from labkit.commands.compare.reading_options import (
@@ -35,11 +35,9 @@ from labkit.commands.compare.reading_options import (
 from labkit.commands.shared import arguments
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
-
-if TYPE_CHECKING:
-    from labkit.compare import Strategy
-    from labkit.plan import Plan, StrategyPlan
-    from labkit.tasks.reading.recorded import RecordedWorkload
+lazy from labkit.compare import Strategy
+lazy from labkit.plan import Plan, StrategyPlan
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
 
 SCREEN_LINES = 40  # that the output takes without --details, unless there are many warnings
 CHECK_LINES = 11  # for the check on the broker, including the broker's start and stop

@@ -2,7 +2,7 @@
 
 import math
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -14,9 +14,7 @@ from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES
 from labkit.compare.strategies.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.results.one_run.simulated import SimulatedWorkload
-
-if TYPE_CHECKING:
-    from labkit.tasks.reading.recorded import RecordedWorkload
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
 
 SAMPLE_SIZE = 500  # tasks, in addition to one for each key, class and priority
 MAX_LABELS = 2 * MAX_SIMULATED_QUEUES  # keys, classes or priorities in a sample

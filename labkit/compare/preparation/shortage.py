@@ -2,13 +2,10 @@
 
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from labkit.base.words import duration, plural
 from labkit.compare.strategies.layout import Layout
-
-if TYPE_CHECKING:
-    from labkit.results.one_run.simulated import SimulatedWorkload
+lazy from labkit.results.one_run.simulated import SimulatedWorkload
 
 FAR_TOO_FEW = 2.0  # the work takes at least this many times as long as it takes to arrive
 # Tasks that all arrive within fewer seconds than this are a backlog, which nobody has to keep up with.

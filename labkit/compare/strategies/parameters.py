@@ -8,16 +8,15 @@ import functools
 import inspect
 import json
 import re
+from annotationlib import Format
 from collections.abc import Callable, Mapping
 from dataclasses import fields, replace
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.redaction import hide_url_passwords, is_secret_name
-
-if TYPE_CHECKING:
-    from labkit.clients.worker_settings import TeamSettings
+lazy from labkit.clients.worker_settings import TeamSettings
 
 Settings = TypeVar("Settings", bound="TeamSettings")
 CREATION = "_labkit_creation"
@@ -63,7 +62,9 @@ def saved_call(strategy: TeamSettings) -> list[Any] | None:
     call = [list(creation.arguments), keywords]
     with ignoring(TypeError, ValueError):
         text = hide_url_passwords(json.dumps(call, allow_nan=False))
-        names_in_call = re.findall(r"[\w-]+", f"{inspect.signature(type(strategy))}{text}")
+        names_in_call = re.findall(
+            r"[\w-]+", f"{inspect.signature(type(strategy), annotation_format=Format.STRING)}{text}"
+        )
         if json.loads(text) == call and not any(map(is_secret_name, names_in_call)):
             return call
     return None
@@ -117,7 +118,9 @@ def _assign(strategy: TeamSettings, settings: Mapping[str, Any]) -> None:
 def _created_again(strategy: Settings, creation: Creation, settings: dict[str, Any]) -> Settings:
     """Repeat the call with the new settings, since it may derive parameters from them. Copy if it takes none."""
     with ignoring(TypeError):
-        call = inspect.signature(type(strategy)).bind(*creation.arguments, **creation.keywords)
+        call = inspect.signature(type(strategy), annotation_format=Format.STRING).bind(
+            *creation.arguments, **creation.keywords
+        )
         others = {name: value for name, value in settings.items() if name not in call.arguments}
         call.arguments.update({name: settings[name] for name in settings.keys() - others.keys()})
         return type(strategy)(*call.args, **call.kwargs | others)

@@ -6,7 +6,9 @@ import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
+
+lazy from pandas import DataFrame
 
 from labkit.base import checks
 from labkit.base.progress import waiting
@@ -22,11 +24,7 @@ from labkit.results.comparisons.comparison import WIDTH
 from labkit.results.curves import tables, text
 from labkit.results.curves.curves import Curves
 from labkit.tasks import Task
-
-if TYPE_CHECKING:
-    from pandas import DataFrame
-
-    from labkit.charts import Chart
+lazy from labkit.charts import Chart
 
 Reporter = Callable[
     [str, int, int], object

@@ -10,6 +10,7 @@ import html
 import inspect
 import re
 import textwrap
+from annotationlib import Format
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum
@@ -285,7 +286,7 @@ def _expect_function(answer: Any, functions: dict[str, list[str]]) -> None:
         f"Expected a function, got {brief(answer)}. Pass the function itself: {name}, not {name}(…).",
     )
     try:
-        signature = inspect.signature(answer)
+        signature = inspect.signature(answer, annotation_format=Format.STRING)
     except TypeError, ValueError:  # some built-in functions have none
         return
     names = functions[name]

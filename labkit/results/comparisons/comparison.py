@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
+
+lazy from pandas import DataFrame
 
 from labkit.base import checks
 from labkit.base.frames import TEXT, data_frame, stacked
@@ -26,9 +28,6 @@ from labkit.results.ranking.strategy_result import Result as Result
 from labkit.results.ranking.verdict import Verdict
 from labkit.results.verdict_wording import verdict_text
 from labkit.results.verdict_wording.circumstances import about_text
-
-if TYPE_CHECKING:
-    from pandas import DataFrame
 
 
 @dataclass(frozen=True)

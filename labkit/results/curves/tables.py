@@ -5,9 +5,10 @@ import io
 import math
 import textwrap
 from statistics import median
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
+lazy from pandas import DataFrame
 
 from labkit.base.frames import TEXT, data_frame, frame_of_rows
 from labkit.base.words import csv_text
@@ -15,9 +16,6 @@ from labkit.results.comparisons.comparison_records import DTYPES
 from labkit.results.curves.curves import Curves, Point, Quantity
 from labkit.results.phrases import one_line
 from labkit.results.table_text import text_table
-
-if TYPE_CHECKING:
-    from pandas import DataFrame
 
 NAME_WIDTH = 18  # characters of a strategy's name in a line
 UNITS = {"hours": 3600.0, "minutes": 60.0, "seconds": 1.0, "milliseconds": 0.001}

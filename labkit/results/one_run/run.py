@@ -6,7 +6,9 @@ import json
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
+
+lazy from pandas import DataFrame
 
 from labkit.base.file_owners import FileKind, has_signature, saved_with
 from labkit.base.user_files import save_files
@@ -20,9 +22,6 @@ from labkit.results.explanation.text import Explanation
 from labkit.results.one_run.task_frames import TaskColumns, task_frame
 from labkit.results.phrases import SIMULATED
 from labkit.results.run_facts.facts import RunFacts
-
-if TYPE_CHECKING:
-    from pandas import DataFrame
 
 MAX_PROBLEMS_SHOWN = 3
 

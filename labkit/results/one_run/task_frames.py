@@ -3,7 +3,9 @@
 import math
 from collections.abc import Iterable
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from pandas import DataFrame
 
 from labkit.base import checks
 from labkit.base.frames import TEXT, data_frame
@@ -14,9 +16,6 @@ from labkit.ledger.worker_record import Delivery
 from labkit.results.run_facts.facts import RunFacts
 from labkit.results.run_facts.task_measures import overtakers
 from labkit.tasks import Task
-
-if TYPE_CHECKING:
-    from pandas import DataFrame
 
 Columns = dict[str, Any]
 Moments = list[float | None]  # on the ledger's clock, by task number

@@ -15,7 +15,6 @@ import hmac
 import os
 import re
 import secrets
-from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
 
 from jupyter_server.base.handlers import JupyterHandler
@@ -27,9 +26,7 @@ from labkit.base.ca_file import authority
 from labkit.base.log import ignoring
 from labkit.base.notebook_server import FORWARDED
 from labkit.errors import ManagementError
-
-if TYPE_CHECKING:
-    from labkit.brokers import Broker
+lazy from labkit.brokers import Broker
 
 PATH = "labkit/management/"  # followed by host and port of the broker's own page
 ANSWER_TIMEOUT = 20.0  # seconds

@@ -7,14 +7,12 @@ import json
 import os
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from jupyter_server.base.handlers import JupyterHandler
 from jupyter_server.serverapp import ServerApp
 from tornado import web
 
-if TYPE_CHECKING:
-    from labkit.teaching.classroom.dashboard import Dashboard
+lazy from labkit.teaching.classroom.dashboard import Dashboard
 
 PATH = "labkit/class"
 # Environment variables that only the teacher's server has.

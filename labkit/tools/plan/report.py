@@ -4,7 +4,6 @@ import csv
 import io
 import math
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -14,11 +13,9 @@ from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.preparation.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.results.phrases import SIMULATED
 from labkit.tools.plan.worker_counts import SAFE_TO_HOLD
-
-if TYPE_CHECKING:
-    from labkit.tasks.reading.reading_error import Interface
-    from labkit.tasks.reading.recorded import RecordedWorkload
-    from labkit.tools.plan.worker_counts import Setting, TriedSettings
+lazy from labkit.tasks.reading.reading_error import Interface
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
+lazy from labkit.tools.plan.worker_counts import Setting, TriedSettings
 
 COLUMNS = ("workers", "prefetch", "waited_median", "waited_95", "waited_longest", "busy")
 SAVED_TABLE = FileKind("plan's table", rb"\A" + ",".join(COLUMNS).encode())
