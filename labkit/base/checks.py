@@ -11,7 +11,7 @@ import inspect
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from numbers import Integral, Real
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from urllib.parse import SplitResult, urlsplit
 
 from labkit.base.words import brief
@@ -19,8 +19,6 @@ from labkit.errors import UnknownSettingError, UsageError
 
 LONGEST_NAME = 255  # bytes: what AMQP allows for the name of a queue, a consumer or a connection
 MOST_WORKERS = 1000  # at the same time: each is a thread and a connection
-
-Function = TypeVar("Function", bound=Callable[..., Any])
 
 
 def refused(what: str, value: object, do: str) -> UsageError:
@@ -176,7 +174,9 @@ def split_url(url: str, schemes: Sequence[str]) -> SplitResult | None:
     return None
 
 
-def known_settings(*passed_to: Callable[..., object]) -> Callable[[Function], Function]:
+def known_settings[Function: Callable[..., Any]](
+    *passed_to: Callable[..., object],
+) -> Callable[[Function], Function]:
     """Decorate a function or a class, so that a misspelled keyword argument raises UnknownSettingError.
 
     ``passed_to`` are the functions and classes that receive its ``**settings``; their keywords are valid too.
@@ -209,4 +209,5 @@ def _keywords(receiver: Callable[..., object]) -> list[str]:
     ``inspect.signature`` would evaluate the annotations, and with them any lazy imports.
     """
     function = inspect.unwrap(receiver.__init__ if inspect.isclass(receiver) else receiver)
-    return [name for name in inspect.getargs(function.__code__).args if name != "self"]
+    code = function.__code__
+    return [name for name in inspect.getargs(code).args[code.co_posonlyargcount :] if name != "self"]

@@ -9,14 +9,11 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from labkit.base.log import ignoring, logger
 
 CONFLICT_TIMEOUT = 5.0  # seconds after which a refusal is taken to be permanent
 RETRY_INTERVAL = 0.005  # seconds
-
-Result = TypeVar("Result")
 
 
 def replace_file(draft: Path, target: Path) -> None:
@@ -47,7 +44,7 @@ def read_shared(path: Path) -> str:
     return retry_conflicts(lambda: path.read_text(encoding="utf-8"))
 
 
-def retry_conflicts(operation: Callable[[], Result]) -> Result:
+def retry_conflicts[Result](operation: Callable[[], Result]) -> Result:
     """Return the result of a file operation, which is repeated while Windows says that the file is in use."""
     deadline = time.monotonic() + CONFLICT_TIMEOUT
     while True:

@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from statistics import median
-from typing import TypeVar
 
 from labkit import tasks
 from labkit.clients.worker_settings import Ack
@@ -25,7 +24,6 @@ COMPUTED_TASKS = 8  # in a run of ``computing``
 MAX_FACTOR = 10_000  # a computed task multiplies the numbers up to this: some hundredths of a second
 ROUNDS = 3
 RUN_TIMEOUT = 60.0  # seconds for one run
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -168,7 +166,7 @@ def in_turns(what: str, functions: Mapping[str, Callable[[], float]], rounds: in
     return Rates(what, alternate(functions, rounds))
 
 
-def alternate(functions: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
+def alternate[T](functions: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
     """Call each function once per round, and return their results by name."""
     results: dict[str, list[T]] = {name: [] for name in functions}
     for number in range(rounds):
@@ -179,7 +177,7 @@ def alternate(functions: Mapping[str, Callable[[], T]], rounds: int) -> dict[str
     return results
 
 
-def _measure(what: str, settings: Mapping[str, T], run: Callable[[T], float], rounds: int) -> Rates:
+def _measure[T](what: str, settings: Mapping[str, T], run: Callable[[T], float], rounds: int) -> Rates:
     if not settings or rounds < 1:
         raise UsageError(
             "There is nothing to measure.", do='Pass settings such as {"one": Setting(prefetch=1)}.'

@@ -7,7 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import unquote, urlsplit
 
 import pika
@@ -29,7 +29,6 @@ NODE_GREETING_TIMEOUT = 1.0  # seconds that a cluster's node has to answer befor
 STABLE_FOR = 0.5  # seconds that a connection must last after a restart: the broker may still be shutting down
 #: The type of ``on_progress``, a function that is called with each progress message.
 ProgressCallback = Callable[[str], object]
-B = TypeVar("B", bound="Broker")
 
 
 @dataclass(frozen=True)
@@ -260,7 +259,7 @@ class Broker(ABC):
         """The virtual host that :attr:`amqp_url` and :meth:`parameters` connect to."""
         return self._vhost or self.default_vhost
 
-    def in_vhost(self: B, name: str) -> B:
+    def in_vhost[B: Broker](self: B, name: str) -> B:
         """Return a copy of this object that connects to the virtual host ``name`` on the same broker."""
         other = copy.copy(self)
         other._vhost = name

@@ -1,12 +1,9 @@
 """Count how often a broker waits for its disk: its Erlang counts the calls of ``fsync`` and ``fdatasync``."""
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from labkit.brokers.broker import Broker
 from labkit.brokers.local_broker import LocalBroker
-
-T = TypeVar("T")
 
 # Counting does not slow the broker down. https://www.erlang.org/doc/apps/kernel/erlang.html#trace_pattern/3
 _CALLS = "Calls = [{prim_file, sync, 1}, {prim_file, datasync, 1}]"
@@ -14,7 +11,7 @@ _COUNT = "[erlang:trace_pattern(Call, %s, [call_count]) || Call <- Calls]"
 _COUNTED = "lists:sum([element(2, erlang:trace_info(Call, call_count)) || Call <- Calls])"
 
 
-def fsyncs(broker: Broker, act: Callable[[T], object], arguments: Iterable[T]) -> dict[T, int | None]:
+def fsyncs[T](broker: Broker, act: Callable[[T], object], arguments: Iterable[T]) -> dict[T, int | None]:
     """Return how often the broker waited for its disk during ``act(argument)``, for each of the ``arguments``.
 
     The counts are None if the broker is not the lab's own. Raises BrokerError if rabbitmqctl fails.

@@ -10,7 +10,7 @@ import threading
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import fields, replace
-from enum import Enum
+from enum import StrEnum
 from typing import Any
 
 import pika
@@ -67,7 +67,7 @@ ADJUSTABLE = (
 )
 
 
-class State(str, Enum):
+class State(StrEnum):
     """What a worker is doing at the moment."""
 
     CONNECTING = "connecting"
@@ -77,8 +77,6 @@ class State(str, Enum):
     RECONNECTING = "reconnecting"
     CRASHED = "crashed"
     STOPPED = "stopped"
-
-    __str__ = str.__str__
 
 
 @checks.known_settings()

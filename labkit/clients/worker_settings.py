@@ -11,7 +11,7 @@ from annotationlib import Format
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import Field, dataclass, field, fields
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, get_args
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
 from labkit.base import checks
 from labkit.errors import UsageError
@@ -30,7 +30,6 @@ ACKS: tuple[Ack, ...] = get_args(Ack)
 ON_ERROR: tuple[OnError, ...] = get_args(OnError)
 MAX_CONCURRENCY = 1000  # slots of one worker; each running handler is a thread
 NO_QUEUE_SETTINGS: Mapping[str, Mapping[str, Any]] = MappingProxyType({})
-F = TypeVar("F", bound=Callable[..., Any])
 
 
 class ConsumerSettings(NamedTuple):
@@ -299,7 +298,7 @@ def option_words(settings: Mapping[str, Any]) -> list[str]:
     return words
 
 
-def takes_settings(function: F) -> F:
+def takes_settings[F: Callable[..., Any]](function: F) -> F:
     """Show in a function's signature the settings that it takes as ``**settings``."""
     signature = inspect.signature(function, annotation_format=Format.STRING)
     *own, settings = signature.parameters.values()

@@ -9,7 +9,6 @@ from typing import Any, Protocol
 
 import pika
 
-import labkit.tap
 from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.notebook import in_notebook
@@ -44,6 +43,7 @@ from labkit.programs.program import Program
 from labkit.programs.program_launcher import Programs
 from labkit.programs.suspicions import show_warning
 from labkit.tasks import Task
+lazy from labkit.tap import TapParameters, TcpProxy
 
 STOP_TIMEOUT = 1.0  # seconds in which workers may finish their task when the experiment ends
 
@@ -85,7 +85,7 @@ class Experiment:
         self.depths = FinalDepths(session, self.ledger)
         self.at_end = contextlib.ExitStack()  # what else to call when it ends
         # By latency in seconds, and port.
-        self._latency_proxies: dict[tuple[float, int], labkit.tap.TcpProxy] = {}
+        self._latency_proxies: dict[tuple[float, int], TcpProxy] = {}
         taps.record_in(self.ledger)
         self.measure_taps()
 
@@ -202,7 +202,7 @@ class Experiment:
 
     def _vhost_of(self, parameters: pika.ConnectionParameters | None) -> str:
         """Return the virtual host in which a client with these parameters works. A tap checks any other itself."""
-        if parameters is None or isinstance(check_parameters(parameters), labkit.tap.TapParameters):
+        if parameters is None or isinstance(check_parameters(parameters), TapParameters):
             return self._session.broker.vhost
         return parameters.virtual_host
 
@@ -238,7 +238,7 @@ class Experiment:
             return parameters
         key = (latency, 0 if given is None else given.port)
         if key not in self._latency_proxies:
-            self._latency_proxies[key] = labkit.tap.TcpProxy(parameters, latency)
+            self._latency_proxies[key] = TcpProxy(parameters, latency)
         return self._latency_proxies[key].parameters_to(parameters)
 
     def _start_workers(self, workers: list[Worker], queue: str, timeout: float) -> None:

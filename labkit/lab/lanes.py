@@ -4,7 +4,7 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from itertools import count
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import pika
 
@@ -94,10 +94,7 @@ class HasExperiment(Protocol):
     def close(self) -> None: ...
 
 
-LabType = TypeVar("LabType", bound=HasExperiment)
-
-
-class Lanes(Generic[LabType]):
+class Lanes[LabType: HasExperiment]:
     """The open lanes of a lab. The lab and its lanes share this object, and any thread may use it."""
 
     def __init__(self, lab: LabType, session: LabSession) -> None:

@@ -11,13 +11,12 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from labkit.base import notebook
 from labkit.base.log import ignoring
 from labkit.errors import BrokenProgramError, LabError
 
-F = TypeVar("F", bound=Callable[..., Any])
 Tap = Any  # a ``LabTap``: that module's lab is built on this one
 _open: dict[str, Any] = {}  # each ``Lab`` by its lesson
 SHUTDOWN_REQUEST_DELAY = 1.0  # seconds; the request normally follows the interrupt within milliseconds
@@ -80,7 +79,7 @@ def close_all() -> None:
             closing.callback(lab.close)
 
 
-def abandon_if_interrupted(method: F) -> F:
+def abandon_if_interrupted[F: Callable[..., Any]](method: F) -> F:
     """Decorate a method of a lab: an interrupt or a broken program during the call abandons the experiment."""
 
     @functools.wraps(method)

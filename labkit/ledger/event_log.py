@@ -10,13 +10,13 @@ from array import array
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice
 from operator import itemgetter
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from labkit.ledger.events import Event, Kind
 from labkit.tasks import Task
 
-# Times, kinds, and the numbers of tasks, workers and deliveries. (An array has no [] before Python 3.12.)
-Columns: TypeAlias = "tuple[array[float], array[int], array[int], array[int], array[int]]"
+# Times, kinds, and the numbers of tasks, workers and deliveries.
+type Columns = tuple[array[float], array[int], array[int], array[int], array[int]]
 Row = tuple[float, int, str | None, str | None, str | None, int]  # an event as it is recorded
 _WIDER_TYPE: dict[str, Literal["h", "i", "I", "Q"]] = {"b": "h", "h": "i", "H": "I", "I": "Q"}  # of arrays
 

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from itertools import islice
 from numbers import Integral
 from pathlib import Path
-from typing import Any, Literal, TextIO, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, Literal, TextIO, get_args, get_origin, get_type_hints
 
 from labkit.base import checks
 from labkit.errors import SavedRunError
@@ -31,7 +31,6 @@ LONGEST_LINE = 100_000_000  # characters; the broker's counts of a long run with
 PREFETCH_RANGE = (0, 65_535)
 PRIORITY_RANGE = (-(2**31), 2**31 - 1)  # of a consumer
 MAX_HELD = 2**63  # messages on one channel
-T = TypeVar("T")
 _SETUP_TYPES = {
     name: wanted
     for name, wanted in get_type_hints(WorkerSetup).items()
@@ -344,7 +343,7 @@ def _cleanup(saved: Any) -> Cleanup | None:
     return Cleanup(_finite(time), event_count)
 
 
-def _field(entry: dict[str, Any], name: str, default: T) -> T:
+def _field[T](entry: dict[str, Any], name: str, default: T) -> T:
     """Return an optional field, which must have the same type as its ``default``."""
     value: T = entry.get(name, default)
     _require(type(value) is type(default), f"the field {name!r} has the wrong type")

@@ -10,7 +10,7 @@ import contextlib
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Protocol, TypeVar
+from typing import Protocol
 from urllib.parse import urlencode
 
 import requests
@@ -22,7 +22,6 @@ from labkit.errors import ManagementError
 from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient
 
 GLOBAL = "rabbitmq_global_messages_"  # counters that outlive connections and queues
-Answer = TypeVar("Answer")
 
 
 class HasPrometheus(Protocol):
@@ -104,7 +103,7 @@ class Prometheus:
         )
         return [metric for metrics in answers.values() for metric in metrics]
 
-    def _ask_each_node(self, ask: Callable[[str], Answer]) -> dict[str, Answer]:
+    def _ask_each_node[Answer](self, ask: Callable[[str], Answer]) -> dict[str, Answer]:
         """Return the answers of the nodes that are up, by URL. Raises the last node's error if all are down."""
         answers: dict[str, Answer] = {}
         for url in self.urls:

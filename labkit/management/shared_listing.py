@@ -3,16 +3,13 @@
 import threading
 import time
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from labkit.errors import LabError
 
 MAX_AGE = 0.2  # seconds; the broker's own statistics change about once per second
 
-Row = TypeVar("Row")
 
-
-class SharedListing(Generic[Row]):
+class SharedListing[Row]:
     """The latest answer, for up to ``max_age`` seconds after it arrived."""
 
     def __init__(self, max_age: float = MAX_AGE) -> None:

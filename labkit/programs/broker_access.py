@@ -5,7 +5,6 @@ from urllib.parse import quote
 
 import pika
 
-import labkit.tap
 from labkit.base import paths
 from labkit.base.ca_file import for_any_client
 from labkit.base.location import SERVES
@@ -13,12 +12,13 @@ from labkit.brokers.ownership import Ownership
 from labkit.programs import program_environment
 from labkit.programs.program_lookup import console_python
 from labkit.programs.surroundings import BrokerSession, Taps
+lazy from labkit.tap import TapParameters, TcpProxy
 
 
 class BrokerAccess:
     """Connects programs through the lab's latest tap, or else directly to the broker."""
 
-    def __init__(self, session: BrokerSession, taps: Taps, relays: list[labkit.tap.TcpProxy]) -> None:
+    def __init__(self, session: BrokerSession, taps: Taps, relays: list[TcpProxy]) -> None:
         """Any relay that a program needs is added to ``relays``, which the caller has to close."""
         self._session = session
         self._taps = taps
@@ -61,7 +61,7 @@ class BrokerAccess:
         else:
             url = program_environment.url_with_password(parameters)
         # A tap relays and guards by itself.
-        if relay and not isinstance(parameters, labkit.tap.TapParameters):
+        if relay and not isinstance(parameters, TapParameters):
             is_labs_broker = (parameters.host, parameters.port) == (direct.host, direct.port)
             if is_labs_broker and parameters.virtual_host not in session.ownership.vhosts:
                 parameters = self._relay(parameters, session.ownership)
@@ -82,7 +82,7 @@ class BrokerAccess:
     ) -> pika.ConnectionParameters:
         """Open a relay to this address, and return the parameters that lead through it."""
         vhosts = self._session.vhosts_for(parameters.virtual_host)
-        self._relays.append(labkit.tap.TcpProxy(parameters, vhosts=vhosts, ownership=ownership))
+        self._relays.append(TcpProxy(parameters, vhosts=vhosts, ownership=ownership))
         return self._relays[-1].parameters_to(parameters)
 
     def _management_url(self) -> str:

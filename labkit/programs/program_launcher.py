@@ -6,7 +6,6 @@ from typing import Any
 
 import pika
 
-import labkit.tap
 from labkit.clients.worker import Worker
 from labkit.errors import BrokenProgramError
 from labkit.ledger import Ledger
@@ -22,6 +21,7 @@ from labkit.programs.program_starter import ProgramStarter
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.programs.surroundings import BrokerSession, Taps
 from labkit.tap.amqp_events import MOST_KEPT
+lazy from labkit.tap import TcpProxy
 
 CONSUMERS_TIMEOUT = 30.0  # seconds until the broker must show their consumers
 _STATE_PHRASES = {
@@ -43,7 +43,7 @@ class Programs:
         self._actions = ProgramActions(taps, ledger)
         self.probes = ProgramProbes(ledger, lambda queue: session.depth(queue)[0])
         self._registry = ProgramRegistry(taps, ledger, workers, self.probes.work)
-        self._relays: list[labkit.tap.TcpProxy] = []
+        self._relays: list[TcpProxy] = []
 
     @property
     def by_name(self) -> ProgramsByName:

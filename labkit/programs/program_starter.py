@@ -7,7 +7,6 @@ from typing import Any
 
 import pika
 
-import labkit.tap
 from labkit.base import checks
 from labkit.clients.worker_settings import WorkerSettings, option_words
 from labkit.ledger import Ledger
@@ -21,6 +20,7 @@ from labkit.programs.program_registry import ProgramRegistry
 from labkit.programs.startup_watch import StartupWatch
 from labkit.programs.surroundings import BrokerSession, Taps
 from labkit.tap.names import PROGRAM_AT_ONCE, PROGRAM_NAME
+lazy from labkit.tap import TapParameters, TcpProxy
 
 WORKER_NAME = "WORKER_NAME"  # the environment variable with which the production worker names its connection
 
@@ -36,7 +36,7 @@ class ProgramStarter:
         *,
         registry: ProgramRegistry,
         probes: ProgramProbes,
-        relays: list[labkit.tap.TcpProxy],
+        relays: list[TcpProxy],
         on_launch: Callable[[Program], None],
     ) -> None:
         """``on_launch`` gets each program as soon as its process exists. For ``relays``, see ``BrokerAccess``."""
@@ -99,7 +99,7 @@ class ProgramStarter:
             n = len(names) if isinstance(names, list | tuple) and names else 1
         called = self._registry.new_names(n, names, stem)
         environment = self._access.for_program(parameters, use_tap=use_tap)
-        tapped = isinstance(parameters, labkit.tap.TapParameters) or (parameters is None and use_tap)
+        tapped = isinstance(parameters, TapParameters) or (parameters is None and use_tap)
         for tap in self._taps:
             tap._watch_work(self._probes.work)
             if names is not None:

@@ -11,7 +11,7 @@ from collections import OrderedDict
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from labkit.ledger import Kind
 from labkit.tap.amqp_events import Message
@@ -23,7 +23,7 @@ MAX_LOOKALIKES = 50  # held deliveries with the same key that are compared with 
 REORDERING = 1.0  # seconds by which an ack may overtake a publish that was sent earlier on another connection
 
 Tag = tuple[int, int]  # a channel, and a delivery tag on it
-Client: TypeAlias = Any  # a ``ConnectionRecorder``, whose module imports this one
+type Client = Any  # a ``ConnectionRecorder``, whose module imports this one
 
 
 @dataclass(eq=False, slots=True)

@@ -8,7 +8,7 @@ import warnings
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import pika
 
@@ -22,9 +22,6 @@ from labkit.tap.proxy_loop import MAX_SOCKETS, ProxyLoop
 
 START_TIMEOUT = 5.0  # seconds that the thread may take to listen, and to end
 MAX_DELAY = 10.0  # seconds
-
-
-Result = TypeVar("Result")
 
 
 class _Refusal(asyncio.Protocol):
@@ -144,7 +141,7 @@ class TcpProxy:
             found.ssl_options = pika.SSLOptions(tls.context, tls.server_hostname or parameters.host)
         return found
 
-    def call(self, function: Callable[[], Result], timeout: float = START_TIMEOUT) -> Result:
+    def call[Result](self, function: Callable[[], Result], timeout: float = START_TIMEOUT) -> Result:
         """Call ``function`` in the proxy's thread, and return its result.
 
         Raises:

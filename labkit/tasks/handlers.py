@@ -8,7 +8,7 @@ import json
 import math
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import brief
@@ -17,7 +17,6 @@ from labkit.tasks import JOB_COST, JSON, MAX_COST, TEXT, Task, fresh_id
 
 MAX_FACTORS = 10_000  # of "multiply"
 MAX_PRODUCT_BITS = 1_000_000  # bits that its product may have: about 300,000 digits, a fraction of a second
-T = TypeVar("T")
 
 
 # ---------------------------------------------------------------- parsing a message
@@ -106,7 +105,7 @@ _NAMES = {
 }  # fmt: skip
 
 
-def field(fields: dict[str, Any], name: str, wanted: type[T], default: T | None = None) -> T:
+def field[T](fields: dict[str, Any], name: str, wanted: type[T], default: T | None = None) -> T:
     """Return ``fields[name]`` if it has the type ``wanted``, or the ``default`` if the field is missing.
 
     Raises TaskError that names the field if it has another type (True is not a number), or is missing without a

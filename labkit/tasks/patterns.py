@@ -5,11 +5,9 @@ import inspect
 from annotationlib import Format
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, ParamSpec
+from typing import Any
 
 from labkit.tasks.task import Task
-
-Options = ParamSpec("Options")
 
 
 @dataclass(frozen=True)
@@ -30,7 +28,7 @@ class _Generated(list[Task]):
     original: list[Task]
 
 
-def remembered(make: Callable[Options, list[Task]]) -> Callable[Options, list[Task]]:
+def remembered[**Options](make: Callable[Options, list[Task]]) -> Callable[Options, list[Task]]:
     """Decorate a function that generates a workload, so that ``pattern_of`` recognizes its result."""
     signature = inspect.signature(make, annotation_format=Format.STRING)
 

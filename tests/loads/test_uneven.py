@@ -27,8 +27,8 @@ def test_the_sentence_is_true_whether_the_messages_are_prefetched_or_in_sibling_
     uneven = measured(own=ready, **held) if is_queued else measured(**loads)
     pattern = r"(\d+)% of the sampled time, (.+) had several tasks and (.+) (none|at most one)"
     percent, busy, idle, least = re.fullmatch(pattern, uneven.clause("tasks")).groups()
-    highest = loads.get(busy) or map(max, *courses)
-    lowest = loads.get(idle) or map(min, *courses)
+    highest = loads.get(busy) or map(max, *courses, strict=False)
+    lowest = loads.get(idle) or map(min, *courses, strict=False)
     several, spare = (2, 0) if least == "none" else (4, 1)
     _, *seconds = zip(highest, lowest, strict=True)  # the first sample only starts the clock
     count = sum(high >= several and low <= spare for high, low in seconds)

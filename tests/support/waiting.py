@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 POLL = 0.02  # seconds between two looks
 PAUSE = 4  # times as long as a look took: one that asks the broker costs processor time on both sides
@@ -10,10 +9,8 @@ MAX_PAUSE = 0.25  # seconds
 PATIENCE = 60  # seconds, generous for a busy machine: only a test that fails takes so long
 FOREVER = 3600  # seconds, for a delay that the code must not wait for: if it does, the test times out
 
-Value = TypeVar("Value")
 
-
-def until(
+def until[Value](
     condition: Callable[[], Value],
     what: str | Callable[[], str],
     timeout: float = PATIENCE,

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from matplotlib.artist import Artist
 from matplotlib.colors import to_rgba
@@ -47,7 +47,7 @@ from labkit.results.verdict_wording.chance import is_random
 from labkit.results.verdict_wording.circumstances import names, scaler_warning
 from labkit.results.verdict_wording.ranking_text import close_call_text
 
-IdealTimes: TypeAlias = float | Sequence[float | None] | Mapping[str, float]
+type IdealTimes = float | Sequence[float | None] | Mapping[str, float]
 
 WINNER = "★"
 BASELINE = "(baseline)"

@@ -11,7 +11,7 @@ import io
 import warnings
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
@@ -66,7 +66,7 @@ _THEMES = "".join(
 BROKER_DOWN: dict[str, Any] = {"facecolor": FAINT, "edgecolor": SHADE, "hatch": "\\\\", "linewidth": 0}
 
 
-Size: TypeAlias = tuple[float, float]  # a width and a height in inches
+type Size = tuple[float, float]  # a width and a height in inches
 
 
 class Format(NamedTuple):

@@ -1,7 +1,7 @@
 """Accept what a chart is given: a run, a ledger, loads, or several of them."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 from labkit.base.words import called
 from labkit.errors import UsageError
@@ -18,9 +18,9 @@ class HasLedger(Protocol):
     def ledger(self) -> Ledger: ...
 
 
-OneRun: TypeAlias = Ledger | Loads | HasLedger
+type OneRun = Ledger | Loads | HasLedger
 # A dictionary's keys are turned into names, so they can be of any type.
-Runs: TypeAlias = OneRun | Sequence[OneRun] | Mapping[Any, OneRun]
+type Runs = OneRun | Sequence[OneRun] | Mapping[Any, OneRun]
 
 
 class ChartInput:

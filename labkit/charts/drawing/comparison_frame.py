@@ -3,7 +3,6 @@
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TypeAlias
 
 from labkit.charts.drawing.caption import caption_lines, setup_of
 from labkit.charts.drawing.chart import Chart
@@ -32,7 +31,7 @@ WIDE_NAME_WIDTH = 3.3  # for two lines that would otherwise be shortened
 WORKLOAD_WIDTH = 6.0
 FOOTNOTE_MARGIN = 0.4
 
-ComparedRuns: TypeAlias = Comparison | Sequence[Result] | Runs
+type ComparedRuns = Comparison | Sequence[Result] | Runs
 
 
 def as_comparison(runs: ComparedRuns) -> Comparison:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, ValuesView
 from dataclasses import dataclass, replace
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeVar
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -25,7 +25,7 @@ from labkit.charts.drawing.text_metrics import SMALL, fit
 from labkit.errors import UsageError
 
 AnyAxes = TypeVar("AnyAxes", bound=Axes | Iterable[Axes])
-Surface: TypeAlias = Chart | CallerAxes
+type Surface = Chart | CallerAxes
 
 FULL_SIZE = (7.5, 4.2)  # inches; a smaller figure gets smaller text
 MAX_INCHES = 100  # anything larger was probably meant as pixels

@@ -5,7 +5,7 @@ import contextlib
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from labkit.base.log import ignoring
 from labkit.base.paths import state_path
@@ -16,7 +16,6 @@ from labkit.setup.docker_cli import engine_answers, has_image
 from labkit.tasks.typed_durations import parse_duration
 lazy from labkit.brokers import Broker
 
-N = TypeVar("N", int, float)
 QUEUE = "task_queue"  # as in RabbitMQ's tutorial two
 QUEUE_TYPES = ("classic", "quorum")
 
@@ -214,7 +213,9 @@ def duration(text: str) -> float:
     return seconds
 
 
-def _number(kind: Callable[[str], N], what: str, is_valid: Callable[[N], bool]) -> Callable[[str], N]:
+def _number[N: (int, float)](
+    kind: Callable[[str], N], what: str, is_valid: Callable[[N], bool]
+) -> Callable[[str], N]:
     """Return a function that reads a valid number (for argparse); ``what`` says which numbers are."""
 
     def read(text: str) -> N:

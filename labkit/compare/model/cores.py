@@ -9,11 +9,9 @@ import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures.process import BrokenProcessPool
-from typing import Any, TypeVar
+from typing import Any
 
 from labkit.base.log import logger
-
-Outcome = TypeVar("Outcome")
 
 ALL_CORES = -1
 PROCESS_ERRORS = (pickle.PicklingError, BrokenProcessPool, OSError)
@@ -32,7 +30,7 @@ def usable_cores() -> int:
 
 
 @contextlib.contextmanager
-def in_processes(
+def in_processes[Outcome](
     function: Callable[..., Outcome], jobs: Iterable[Iterable[Any]], processes: int
 ) -> Iterator[Iterator[Outcome]]:
     """Start calling the function with each job's arguments, and yield an iterator over the results, in order.
@@ -75,7 +73,7 @@ def _interrupts_ignored() -> Iterator[None]:
         signal.signal(signal.SIGINT, handler)
 
 
-def _until_failure(results: Iterable[Outcome]) -> Iterator[Outcome]:
+def _until_failure[Outcome](results: Iterable[Outcome]) -> Iterator[Outcome]:
     try:
         # Not "yield from", which would pass on close() and so cancel the jobs with a warning.
         for result in results:  # noqa: UP028

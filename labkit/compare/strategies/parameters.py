@@ -11,14 +11,13 @@ import re
 from annotationlib import Format
 from collections.abc import Callable, Mapping
 from dataclasses import fields, replace
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.redaction import hide_url_passwords, is_secret_name
 lazy from labkit.clients.worker_settings import TeamSettings
 
-Settings = TypeVar("Settings", bound="TeamSettings")
 CREATION = "_labkit_creation"
 LIMITS_PREFETCH = "_labkit_limits_prefetch"  # set if ``settings_for`` is known to give a worker a limit
 SAVED_CALL = "__init__"
@@ -70,7 +69,9 @@ def saved_call(strategy: TeamSettings) -> list[Any] | None:
     return None
 
 
-def restored(strategy_class: type[Settings], saved: Mapping[str, Any]) -> Settings | None:
+def restored[Settings: TeamSettings](
+    strategy_class: type[Settings], saved: Mapping[str, Any]
+) -> Settings | None:
     """Return the strategy with these saved settings, or None if its arguments couldn't be saved."""
     settings = dict(saved)
     if SAVED_CALL not in settings:
@@ -91,7 +92,7 @@ def have_same_parameters(first: TeamSettings, second: TeamSettings) -> bool:
     return False
 
 
-def with_settings(strategy: Settings, /, **settings: Any) -> Settings:
+def with_settings[Settings: TeamSettings](strategy: Settings, /, **settings: Any) -> Settings:
     """Return a copy of the strategy with these settings changed, and with the same parameters."""
     creation: Creation | None = vars(strategy).get(CREATION)
     if creation is None:
@@ -115,7 +116,9 @@ def _assign(strategy: TeamSettings, settings: Mapping[str, Any]) -> None:
         strategy.__post_init__()
 
 
-def _created_again(strategy: Settings, creation: Creation, settings: dict[str, Any]) -> Settings:
+def _created_again[Settings: TeamSettings](
+    strategy: Settings, creation: Creation, settings: dict[str, Any]
+) -> Settings:
     """Repeat the call with the new settings, since it may derive parameters from them. Copy if it takes none."""
     with ignoring(TypeError):
         call = inspect.signature(type(strategy), annotation_format=Format.STRING).bind(

@@ -88,7 +88,7 @@ class Workbench:
     def publish(self, calculations: Sequence[Calculation]) -> list[PublishedTask]:
         """Publish valid tasks as a correct producer would."""
         histories = self.publish_bodies([calculation.body for calculation in calculations])
-        return list(map(PublishedTask, calculations, histories))
+        return list(map(PublishedTask, calculations, histories, strict=False))
 
     def publish_bodies(self, bodies: Sequence[bytes]) -> list[TriedTask]:
         """Publish persistent messages, and return their histories."""

@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import cached_property
 from itertools import accumulate, islice
 from math import inf
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from labkit.base.words import duration
 from labkit.faults import speed_factor
@@ -23,8 +23,6 @@ from labkit.results.run_facts.scaling import Scaling
 from labkit.results.run_facts.task_measures import TaskTimes, Waits, grouped, overtakers
 from labkit.tasks import Task
 from labkit.tasks.schedule import bursts, jain
-
-Fact = TypeVar("Fact")
 
 # A computer counts as busy if tasks overran their planned time by this share, and by this many seconds on average.
 BUSY_OVERRUN_SHARE = 0.2
@@ -64,7 +62,7 @@ class RunFacts:
         self._about = about
         self._computed: dict[object, object] = {}
 
-    def once(self, compute: Callable[..., Fact], *arguments: object) -> Fact:
+    def once[Fact](self, compute: Callable[..., Fact], *arguments: object) -> Fact:
         """Return ``compute(self, *arguments)``, and keep the result. Other modules add facts this way."""
         if (compute, arguments) not in self._computed:
             self._computed[compute, arguments] = compute(self, *arguments)

@@ -3,11 +3,10 @@
 import time
 from collections import defaultdict
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from labkit.tap import amqp_events
 
-Event = TypeVar("Event")
 Listener = Callable[[int, Any], None]  # called by a tap with the number of a connection, and an event on it
 
 
@@ -48,10 +47,10 @@ class WireLog:
             self._consumers = {each for each in self._consumers if each[0] != connection}
         self.last_event = time.perf_counter()
 
-    def all(self, event_type: type[Event]) -> list[Event]:
+    def all[Event](self, event_type: type[Event]) -> list[Event]:
         return list(self._by_type.get(event_type, ()))
 
-    def latest(self, event_type: type[Event]) -> Event | None:
+    def latest[Event](self, event_type: type[Event]) -> Event | None:
         """Return the newest event of this type, or None."""
         return next(reversed(self._by_type.get(event_type, ())), None)
 

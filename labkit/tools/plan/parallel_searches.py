@@ -113,7 +113,7 @@ def _search(
     so_far: Searched,
     guess: int,
 ) -> Searched:
-    workload = SimulatedWorkload(list(map(Task, *pickle.loads(columns))), pace)
+    workload = SimulatedWorkload(list(map(Task, *pickle.loads(columns), strict=False)), pace)
     trials = StrategyTrials(strategy, workload, speeds, target, lambda *_: None)
     trials.adopt(so_far)
     trials.search(guess)

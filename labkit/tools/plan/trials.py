@@ -3,7 +3,7 @@
 import itertools
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 import numpy as np
 
@@ -19,9 +19,6 @@ class Judged(Protocol):
     def on_time(self) -> bool: ...
 
 
-Outcome = TypeVar("Outcome", bound=Judged | None)
-
-
 class Measures(NamedTuple):
     """What every plan wants to know about a replay. ``work`` is the time that all tasks took together."""
 
@@ -35,7 +32,7 @@ class Measures(NamedTuple):
     on_time: bool
 
 
-class Trials(ABC, Generic[Outcome]):
+class Trials[Outcome: Judged | None](ABC):
     """The teams that one way of dispatching has been tried with. A subclass says how to simulate a team.
 
     Attributes:

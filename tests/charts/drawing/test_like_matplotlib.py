@@ -41,7 +41,7 @@ def with_means(*lines):
 
     rows = zip(studied().points, zip(*lines, strict=True), strict=True)
     result = copy.copy(studied())
-    vars(result)["points"] = tuple(tuple(map(changed, *row)) for row in rows)
+    vars(result)["points"] = tuple(tuple(map(changed, *row, strict=False)) for row in rows)
     return result
 
 
