@@ -33,6 +33,8 @@ __lazy_modules__ = [
     "labkit.tap",
     "labkit.tasks",
     "labkit.tools.diagnosis.output.notebook_view",
+    "labkit.tools.diagnosis.queue_watch",
+    "labkit.tools.diagnosis.symptoms.findings",
 ]
 
 import labkit.tap as tap  # noqa: F401
@@ -42,7 +44,9 @@ from labkit.lab import survival as survival
 from labkit.results import Run
 from labkit.results import tables as tables
 from labkit.tasks import Task
-from labkit.tools.diagnosis.output.notebook_view import watch_queue as watch_queue
+from labkit.tools.diagnosis.output.notebook_view import watch_queue
+from labkit.tools.diagnosis.queue_watch import QueueWatch
+from labkit.tools.diagnosis.symptoms.findings import QueueFinding
 
 __version__ = "0.10.0"
-__all__ = ["Lab", "Run", "Strategy", "Task"]
+__all__ = ["Lab", "QueueFinding", "QueueWatch", "Run", "Strategy", "Task", "watch_queue"]

@@ -8,7 +8,7 @@ fail, be inconclusive or be skipped.
 
 from labkit.tools.judge.judge import judge
 from labkit.tools.judge.judgement import Finding, Judgement
-from labkit.tools.judge.trials.catalog import TRIALS
+from labkit.tools.judge.trials.catalog import TRIALS as TRIALS
 from labkit.tools.judge.verdicts import Verdict
 
-__all__ = ["TRIALS", "Finding", "Judgement", "Verdict", "judge"]
+__all__ = ["Finding", "Judgement", "Verdict", "judge"]

@@ -17,7 +17,7 @@ from labkit.tools.plan.plan import Plan, plan
 from labkit.tools.plan.strategy_check import StrategyCheck
 from labkit.tools.plan.strategy_option import StrategyOption
 from labkit.tools.plan.strategy_plan import StrategyPlan
-from labkit.tools.plan.target import Target
+from labkit.tools.plan.target import Target as Target
 from labkit.tools.plan.worker_counts import Setting
 
 __all__ = [
@@ -27,7 +27,6 @@ __all__ = [
     "StrategyCheck",
     "StrategyOption",
     "StrategyPlan",
-    "Target",
     "check",
     "plan",
     "waited",

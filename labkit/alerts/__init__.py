@@ -7,20 +7,11 @@ expression that you can use in Prometheus.
 The broker needs the ``rabbitmq_prometheus`` plugin, which the lab's own broker already has.
 """
 
-from labkit.alerts.metrics_snapshot import MetricsReader, Snapshot
-from labkit.alerts.queue_activity import QueueActivity
+from labkit.alerts.metrics_snapshot import MetricsReader as MetricsReader
+from labkit.alerts.metrics_snapshot import Snapshot
+from labkit.alerts.queue_activity import QueueActivity as QueueActivity
 from labkit.alerts.rules import RULES, Rule, named, rules_for
-from labkit.alerts.watcher import Alert, Detection, Watcher
+from labkit.alerts.watcher import Alert, Watcher
+from labkit.alerts.watcher import Detection as Detection
 
-__all__ = [
-    "RULES",
-    "Alert",
-    "Detection",
-    "MetricsReader",
-    "QueueActivity",
-    "Rule",
-    "Snapshot",
-    "Watcher",
-    "named",
-    "rules_for",
-]
+__all__ = ["RULES", "Alert", "Rule", "Snapshot", "Watcher", "named", "rules_for"]

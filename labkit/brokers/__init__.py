@@ -5,18 +5,16 @@ RabbitMQ that you specify by URL. :func:`find` chooses one, :meth:`Broker.start`
 a pika connection to it.
 """
 
-from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback, Status
-from labkit.brokers.connection import NodeParameters, connect
-from labkit.brokers.find import KINDS, find
+from labkit.brokers.broker import START_TIMEOUT as START_TIMEOUT
+from labkit.brokers.broker import (
+    Address,
+    Broker,
+    Status,
+)
+from labkit.brokers.broker import ProgressCallback as ProgressCallback
+from labkit.brokers.connection import NodeParameters
+from labkit.brokers.connection import connect as connect
+from labkit.brokers.find import KINDS as KINDS
+from labkit.brokers.find import find as find
 
-__all__ = [
-    "KINDS",
-    "START_TIMEOUT",
-    "Address",
-    "Broker",
-    "NodeParameters",
-    "ProgressCallback",
-    "Status",
-    "connect",
-    "find",
-]
+__all__ = ["Address", "Broker", "NodeParameters", "Status"]

@@ -12,13 +12,14 @@ script, call its ``show`` method to open a window or ``savefig`` to write a file
 lazy from labkit.charts.backlogs.backlog_chart import backlog
 lazy from labkit.charts.comparisons.comparison_chart import comparison
 lazy from labkit.charts.comparisons.comparison_set import comparison_charts
-lazy from labkit.charts.drawing.chart import Chart, to_bytes
+lazy from labkit.charts.drawing.chart import Chart
+lazy from labkit.charts.drawing.chart import to_bytes as to_bytes
 lazy from labkit.charts.plans.plan_chart import plan
 lazy from labkit.charts.single_lessons.amounts_chart import amounts
 lazy from labkit.charts.single_lessons.detection_chart import detection
 lazy from labkit.charts.single_lessons.effects_chart import effects
 lazy from labkit.charts.single_lessons.failover_chart import failover
-lazy from labkit.charts.single_lessons.limits_chart import limits
+lazy from labkit.charts.single_lessons.limits_chart import limits as limits
 lazy from labkit.charts.single_lessons.survival_chart import survival
 lazy from labkit.charts.single_lessons.sweep_chart import sweep
 lazy from labkit.charts.studies.curves_chart import curves
@@ -36,12 +37,10 @@ __all__ = [
     "detection",
     "effects",
     "failover",
-    "limits",
     "loads",
     "plan",
     "survival",
     "sweep",
     "timeline",
-    "to_bytes",
     "waits",
 ]

@@ -13,15 +13,20 @@ across seeds and across the values of one setting.
 
 import labkit.compare.strategies.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
 from labkit.compare.compare import compare
-from labkit.compare.course_file import load_course
-from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
-from labkit.compare.racing.lane import Lane
-from labkit.compare.racing.measurement import measure
-from labkit.compare.racing.race import Race, RaceObserver
-from labkit.compare.saving import file_names, save
-from labkit.compare.scenarios import SCENARIOS, Scenario
+from labkit.compare.course_file import load_course as load_course
+from labkit.compare.preparation.planning import ComparisonPlan as ComparisonPlan
+from labkit.compare.preparation.planning import plan_comparison as plan_comparison
+from labkit.compare.racing.lane import Lane as Lane
+from labkit.compare.racing.measurement import measure as measure
+from labkit.compare.racing.race import Race as Race
+from labkit.compare.racing.race import RaceObserver as RaceObserver
+from labkit.compare.saving import file_names as file_names
+from labkit.compare.saving import save
+from labkit.compare.scenarios import SCENARIOS as SCENARIOS
+from labkit.compare.scenarios import Scenario
 from labkit.compare.simulation import simulate
-from labkit.compare.strategies.strategy import STRATEGIES, TYPES, Strategy
+from labkit.compare.strategies.strategy import STRATEGIES, Strategy
+from labkit.compare.strategies.strategy import TYPES as TYPES
 from labkit.lab.fault_schedule import Fault
 from labkit.results.comparisons.comparison import Comparison, Result
 
@@ -29,24 +34,14 @@ from labkit.results.comparisons.comparison import Comparison, Result
 lazy from labkit.compare.studies.study import Study, study
 
 __all__ = [
-    "SCENARIOS",
     "STRATEGIES",
-    "TYPES",
     "Comparison",
-    "ComparisonPlan",
     "Fault",
-    "Lane",
-    "Race",
-    "RaceObserver",
     "Result",
     "Scenario",
     "Strategy",
     "Study",
     "compare",
-    "file_names",
-    "load_course",
-    "measure",
-    "plan_comparison",
     "save",
     "simulate",
     "study",

@@ -35,20 +35,15 @@ from labkit.errors import (
 )
 from labkit.lab.lab import Lab
 from labkit.ledger import Ledger
-from labkit.results.one_run.survival_result import OUTCOMES, Cell, SurvivalMatrix, SurvivalResult
+from labkit.results.one_run.survival_result import Cell, SurvivalMatrix, SurvivalResult
 
 __all__ = [
-    "MESSAGES",
-    "OUTCOMES",
-    "QUEUES",
     "SurvivalResult",
     "SurvivalMatrix",
-    "Fetched",
     "Survival",
     "Census",
     "combinations",
     "count",
-    "fetch",
     "interrupt",
     "survivors",
     "survivors_of_kill",

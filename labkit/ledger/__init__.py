@@ -10,22 +10,10 @@ and acknowledgements but not its work, so a task counts as done once the worker 
 from labkit.ledger.connections import Closure
 from labkit.ledger.events import Counts, Event, Kind, Outcome, Span
 from labkit.ledger.ledger import Ledger
-from labkit.ledger.session import Session
-from labkit.ledger.task_states import TaskStates
-from labkit.ledger.worker_record import Delivery, WorkerRecord
+from labkit.ledger.session import Session as Session
+from labkit.ledger.task_states import TaskStates as TaskStates
+from labkit.ledger.worker_record import Delivery
+from labkit.ledger.worker_record import WorkerRecord as WorkerRecord
 from labkit.ledger.worker_setup import WorkerSetup
 
-__all__ = [
-    "Closure",
-    "Counts",
-    "Delivery",
-    "Event",
-    "Kind",
-    "Ledger",
-    "Outcome",
-    "Session",
-    "Span",
-    "TaskStates",
-    "WorkerRecord",
-    "WorkerSetup",
-]
+__all__ = ["Closure", "Counts", "Delivery", "Event", "Kind", "Ledger", "Outcome", "Span", "WorkerSetup"]

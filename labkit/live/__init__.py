@@ -11,9 +11,10 @@ All three show a comparison as a race, with one lane per strategy. To embed a ra
 # (scenes/), and hands it to the notebook or the terminal (display). The scripts in front/ lay the scenes out and
 # animate them.
 
-from labkit.live.html_player import export, race_films, race_html
+from labkit.live.html_player import export, race_html
+from labkit.live.html_player import race_films as race_films
 from labkit.live.live_view import Watch, watch
 from labkit.live.playback import Playback, playback
-from labkit.live.race_view import RaceView
+from labkit.live.race_view import RaceView as RaceView
 
-__all__ = ["Playback", "RaceView", "Watch", "export", "playback", "race_films", "race_html", "watch"]
+__all__ = ["Playback", "Watch", "export", "playback", "race_html", "watch"]

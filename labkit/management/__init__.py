@@ -5,32 +5,20 @@ client. In a lab, ``lab.management`` is ready to use.
 """
 
 from labkit.management.api_client import NotFoundError
+from labkit.management.api_objects import Alarm as Alarm
+from labkit.management.api_objects import Binding as Binding
 from labkit.management.api_objects import (
-    Alarm,
-    Binding,
     Channel,
     Connection,
     Consumer,
-    Exchange,
-    Overview,
     Queue,
 )
-from labkit.management.management import Management, of
-from labkit.management.prometheus import Prometheus, Raft, metrics_of
+from labkit.management.api_objects import Exchange as Exchange
+from labkit.management.api_objects import Overview as Overview
+from labkit.management.management import Management
+from labkit.management.management import of as of
+from labkit.management.prometheus import Prometheus
+from labkit.management.prometheus import Raft as Raft
+from labkit.management.prometheus import metrics_of as metrics_of
 
-__all__ = [
-    "Alarm",
-    "Binding",
-    "Channel",
-    "Connection",
-    "Consumer",
-    "Exchange",
-    "Management",
-    "NotFoundError",
-    "Overview",
-    "Prometheus",
-    "Queue",
-    "Raft",
-    "metrics_of",
-    "of",
-]
+__all__ = ["Channel", "Connection", "Consumer", "Management", "NotFoundError", "Prometheus", "Queue"]

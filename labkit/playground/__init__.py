@@ -1,19 +1,20 @@
 """Race dispatch strategies on a real broker with point-and-click controls, and inject faults along the way.
 
 Call ``show()`` to display the playground in a notebook, or run ``python3 -m labkit playground`` to open it on its own
-page. ``Playground`` runs the same comparisons from code, and ``happen`` schedules a fault in any experiment.
+page. ``Playground`` runs the same comparisons from code.
 """
 
 from collections.abc import Iterable
 
 from labkit.compare import Scenario, Strategy, load_course
-from labkit.compare.racing.worker_pool import WorkerPool
+from labkit.compare.racing.worker_pool import WorkerPool as WorkerPool
 from labkit.errors import UsageError
 from labkit.playground.playground import Playground
-from labkit.playground.scheduled_fault import ScheduledFault, happen
+from labkit.playground.scheduled_fault import ScheduledFault
+from labkit.playground.scheduled_fault import happen as happen
 from labkit.playground.settings import Settings
 
-__all__ = ["WorkerPool", "ScheduledFault", "Playground", "Settings", "happen", "show"]
+__all__ = ["ScheduledFault", "Playground", "Settings", "show"]
 
 FIRST_SCENARIO = "uneven"
 

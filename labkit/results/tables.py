@@ -12,11 +12,11 @@ from labkit.ledger.task_states import DISCONNECTS
 from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.ending import Place
 from labkit.results.one_run.run import Run, warning
-from labkit.results.one_run.task_history import Entry, TaskHistory, task_history
+from labkit.results.one_run.task_history import TaskHistory, task_history
 from labkit.results.run_facts.facts import RunFacts
 from labkit.results.table_text import html_table
 
-__all__ = ["Cell", "DeliveryTable", "Entry", "TaskHistory", "task_history", "who_had_what"]
+__all__ = ["TaskHistory", "task_history"]
 
 NO_WORKER = "no worker"  # the row of the tasks that were never delivered
 MOST_CELLS = 60  # in a row; further tasks are counted

@@ -12,6 +12,6 @@ latency.
 # A lab that opens no tap needs only a few of this package's modules.
 lazy from labkit.tap.tap import Tap
 lazy from labkit.tap.tapped_connection import TapParameters, TappedConnection
-lazy from labkit.tap.tcp_proxy import TcpProxy
+lazy from labkit.tap.tcp_proxy import TcpProxy as TcpProxy
 
-__all__ = ["Tap", "TapParameters", "TappedConnection", "TcpProxy"]
+__all__ = ["Tap", "TapParameters", "TappedConnection"]

@@ -27,22 +27,22 @@ from typing import Any
 
 from labkit.tasks.poisson_arrivals import poisson
 from labkit.tasks.reading.reading_error import ReadingError
+from labkit.tasks.task import JOB_COST as JOB_COST
+from labkit.tasks.task import JSON as JSON
+from labkit.tasks.task import MAX_COST as MAX_COST
+from labkit.tasks.task import MAX_COUNT as MAX_COUNT
+from labkit.tasks.task import TEXT as TEXT
 from labkit.tasks.task import (
-    JOB_COST,
-    JSON,
-    MAX_COST,
-    MAX_COUNT,
-    TEXT,
     Task,
     arithmetic,
     dots,
-    fresh_id,
     job,
     timed,
 )
+from labkit.tasks.task import fresh_id as fresh_id
+from labkit.tasks.workloads import WORKLOADS as WORKLOADS
+from labkit.tasks.workloads import Recipe as Recipe
 from labkit.tasks.workloads import (
-    WORKLOADS,
-    Recipe,
     alternating,
     bursts,
     equal,
@@ -50,10 +50,10 @@ from labkit.tasks.workloads import (
     from_text,
     growing,
     random,
-    recipe,
     steady,
     workload,
 )
+from labkit.tasks.workloads import recipe as recipe
 
 # Workers start without pandas and NumPy.
 lazy from labkit.tasks.reading.read import read as _read
@@ -102,7 +102,6 @@ def read(source: Any, **reading: Any) -> RecordedWorkload:
 
 
 __all__ = [
-    "JOB_COST", "JSON", "MAX_COST", "MAX_COUNT", "TEXT", "WORKLOADS", "ReadingError", "Recipe", "RecordedWorkload",
-    "Task", "alternating", "arithmetic", "bursts", "dots", "equal", "fresh_id", "from_costs", "from_text", "growing",
-    "job", "poisson", "random", "read", "recipe", "steady", "timed", "workload",
+    "ReadingError", "RecordedWorkload", "Task", "alternating", "arithmetic", "bursts", "dots", "equal", "from_costs",
+    "from_text", "growing", "job", "poisson", "random", "read", "steady", "timed", "workload",
 ]  # fmt: skip

@@ -1,10 +1,16 @@
-"""Everything in the API reference has a docstring, and no old name appears there."""
+"""The API reference has what the manual and the notebooks need, and a docstring for all of it."""
 
+import builtins
 import inspect
+import pkgutil
+import re
 
 import pytest
 
-from labkit.playground import Playground
+from labkit import Lab, QueueWatch, Run
+from labkit.ledger import Ledger
+from labkit.loads import Loads
+from labkit.results import Comparison
 from labkit.teaching.site import public_names
 from labkit.teaching.site.home_page import home_page
 from labkit.teaching.site.website import build_pages
@@ -35,15 +41,58 @@ def test_every_public_name_method_and_property_is_documented(module):
 
 
 def test_the_reference_starts_with_the_four_main_classes():
-    assert list(public_names.exports(MODULES[0])) == ["Lab", "Run", "Strategy", "Task"]
+    assert {"Lab", "Run", "Strategy", "Task"} <= public_names.exports(MODULES[0]).keys()
 
 
-def test_old_names_are_left_out():
-    assert hasattr(Playground, "replay")
-    methods = public_names.methods(Playground)
-    assert "playback" in methods
-    assert "replay" not in methods
-    assert "Crew" not in public_names.exports("labkit.playground")
+def listed():
+    return [value for module in MODULES for value in public_names.exports(module).values()]
+
+
+def listed_functions():
+    classes = filter(inspect.isclass, listed())
+    members = [method for cls in classes for method in public_names.methods(cls).values()]
+    return [*filter(inspect.isfunction, listed()), *members]
+
+
+def test_whatever_the_manual_imports_from_a_public_module_is_listed():
+    imports = re.findall(r"from (labkit[\w.]*) import (\([^)]*\)|[\w, ]+)", public_names.code_of_the_manual())
+    used = {(module, name) for module, names in imports for name in re.findall(r"\w+", names)}
+    values = [pkgutil.resolve_name(f"{module}.{name}") for module, name in used if module in MODULES]
+    assert len(values) > 20
+    assert [value for value in values if not inspect.ismodule(value) and value not in listed()] == []
+
+
+@pytest.mark.parametrize(
+    ("variable", "cls"),
+    {
+        "lab": Lab,
+        "run": Run,
+        "ledger": Ledger,
+        "loads": Loads,
+        "results": Comparison,
+        "watch": QueueWatch,
+    }.items(),
+)
+def test_the_methods_that_the_manual_calls_are_listed(variable, cls):
+    used = set(re.findall(rf"\b{variable}\.([a-z]\w*)", public_names.code_of_the_manual()))
+    members = {name: getattr(cls, name, None) for name in used}
+    methods = {name for name, member in members.items() if callable(member) or isinstance(member, property)}
+    assert methods
+    assert methods - public_names.methods(cls).keys() == set()
+
+
+def test_the_types_that_are_returned_and_the_errors_that_are_raised_are_listed():
+    functions = listed_functions()
+    assert {cls for function in functions for cls in public_names.unlisted_results(function)} == set()
+    raised = {name for function in functions for name in re.findall(r"(\w+Error):", function.__doc__ or "")}
+    assert "UsageError" in raised
+    assert raised - {getattr(value, "__name__", "") for value in listed()} - vars(builtins).keys() == set()
+
+
+def test_what_only_the_lab_uses_is_left_out():
+    assert "Race" not in public_names.exports("labkit.compare")
+    assert {"counts", "record_gap"} & public_names.methods(Ledger).keys() == {"counts"}
+    assert hasattr(Ledger, "record_gap")
 
 
 def test_the_home_page_is_the_readme_with_buttons_after_its_introduction():
