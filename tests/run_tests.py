@@ -14,7 +14,7 @@ from support.runner.run_settings import SHARE_BROKER
 from labkit.base.progress import say
 from labkit.commands.checks.test_command import selects_tests
 from labkit.commands.shared import arguments
-from labkit.errors import LabError, UsageError
+from labkit.errors import LabError
 from labkit.setup import provide_rabbitmq, system_packages
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -32,14 +32,6 @@ Those were the quick tests. To run more:
 
 def run(args):
     """Run the tests that the arguments of ``labkit test`` ask for; return the exit status."""
-    if args.wine:
-        if args.all or args.night or args.brokers:
-            raise UsageError(
-                "--wine can't be combined with --all, --night or --brokers.", do="Run them separately."
-            )
-        from wine import command  # its imports would slow down every other run
-
-        return command.run(args.pytest, yes=args.yes)
     wanted = ["--night"] * args.night + args.pytest
     if args.brokers:
         return several_brokers.run(args.brokers, wanted, pytest, args.yes)

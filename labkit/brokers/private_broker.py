@@ -4,7 +4,7 @@ Each broker has an Erlang port mapper (epmd) of its own, which knows no other no
 for a moment. Other labs see that its port is taken, and choose other ports.
 
 On Windows, a node is meant to run without a window and to break away from its parent's job object. Neither has been
-tested: under Wine, only stub nodes were run, with stand-ins for three psutil calls.
+tested.
 """
 
 import shutil

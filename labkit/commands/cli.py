@@ -76,7 +76,7 @@ EXIT_STATUS = (
     " invalid, and 130 if it was interrupted with Ctrl-C."
 )
 
-TEST_FLAGS = ("-h", "--help", "--yes", "--unit", "--all", "--night", "--wine")
+TEST_FLAGS = ("-h", "--help", "--yes", "--unit", "--all", "--night")
 WITHOUT_JUPYTER = ("broker", "doctor", "judge", "loads", "metrics", "plan", "send", "shell", "tap", "worker")
 
 

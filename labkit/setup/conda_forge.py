@@ -53,15 +53,13 @@ def install(
     target: Path,
     title: str,
     *,
-    platform: str | None = None,
     without: Sequence[str] = (),
     check: Callable[[Path], None] | None = None,
 ) -> None:
     """Install conda packages in the folder ``target``, unless it exists. It appears only once it is complete.
 
-    ``title`` names the packages in messages. ``platform``, such as "win-64", defaults to this machine's. The
-    dependencies in ``without`` are left out. ``check`` gets the complete folder, and can reject it by raising
-    SetupError. Raises SetupError with the reason.
+    ``title`` names the packages in messages. The dependencies in ``without`` are left out. ``check`` gets the
+    complete folder, and can reject it by raising SetupError. Raises SetupError with the reason.
     """
     require_trusted_owner(target)
     work = state_directory() / "conda-forge"
@@ -71,8 +69,6 @@ def install(
         attempt = work / "attempt"
         shutil.rmtree(attempt, ignore_errors=True)  # from a start that was killed
         options = [f"--without={name}" for name in without]
-        if platform:
-            options.append(f"--platform={platform}")
         try:
             # The package cache outlives a failed attempt, so the next one downloads only what is missing.
             programs = _download([*specs, *options, f"--package-cache={work / 'packages'}"], attempt, title)

@@ -58,18 +58,13 @@ async def install(args: argparse.Namespace) -> None:
     settings = read_settings()
     client = _client(settings)
     gateway = rattler.Gateway(cache_dir=args.index_cache, client=client)
-    if args.platform:
-        platform = rattler.Subdir(args.platform)
-        virtual_packages = [rattler.GenericVirtualPackage(*_virtual_package(args.platform))]
-    else:
-        platform = rattler.Subdir.current()
-        virtual_packages = rattler.VirtualPackage.detect()
+    platform = rattler.Subdir.current()
     solving = rattler.solve(
         [settings.channel],
         args.specs,
         gateway=gateway,
         platforms=[platform, "noarch"],
-        virtual_packages=virtual_packages,
+        virtual_packages=rattler.VirtualPackage.detect(),
     )
     try:
         records = await asyncio.wait_for(solving, INDEX_TIMEOUT)
@@ -89,14 +84,6 @@ async def install(args: argparse.Namespace) -> None:
         alternative_target_prefix=COMPILED_PREFIX,
     )
     await unless_stalled(asyncio.ensure_future(installing), progress)
-
-
-def _virtual_package(platform: str) -> tuple[Any, Any, Any]:
-    """Return the name, version and build of the package that stands for another platform's operating system."""
-    import rattler
-
-    system = platform.partition("-")[0]
-    return rattler.PackageName(f"__{system}"), rattler.Version("10"), rattler.BuildString("0")
 
 
 def _client(settings: CondaSettings) -> Any:
@@ -136,7 +123,6 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser.add_argument("--target", type=Path, required=True)
     parser.add_argument("--index-cache", type=Path, required=True)
     parser.add_argument("--package-cache", type=Path, required=True)
-    parser.add_argument("--platform")
     parser.add_argument("--without", action="append", default=[])
     try:
         asyncio.run(install(parser.parse_args(argv)))

@@ -1,7 +1,6 @@
 """The commands that the lab prints work when they are pasted into the user's shell."""
 
 import json
-import os
 import pickle
 import shutil
 import subprocess
@@ -137,8 +136,8 @@ def test_the_printed_command_really_starts_the_lab():
     shell = (
         [shutil.which("powershell"), "-NoProfile", "-Command"] if sys.platform == "win32" else ["sh", "-c"]
     )
-    if not shell[0] or "WINEPREFIX" in os.environ:
-        pytest.skip("needs PowerShell, which Wine lacks")
+    if not shell[0]:
+        pytest.skip("needs PowerShell")
     answer = subprocess.run([*shell, f"{lab_command()} --version"], capture_output=True, text=True)
     assert answer.stdout.startswith("labkit "), answer.stderr
 

@@ -31,14 +31,9 @@ ports and files, and is deleted afterward. You can list:
   4.3+strict  only the lessons, on a broker that refuses transient queues
   4.3+user    only the lessons, by URL as a user with limited permissions
 
-With --wine, the first start, the quick tests and the core of each lesson run on
-Windows Python under Wine. To run only some of them, add start, tests, lessons,
-lesson numbers or pytest arguments.
-
 examples:
   labkit test --unit
   labkit test tests/ledger -x
-  labkit test --wine start 02 03b
 """
 
 import argparse
@@ -58,9 +53,7 @@ BROKER = re.compile(r"(node|\d+(\.\d+)*)(\+(quorum|strict|user))*")
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit test``; those of pytest are passed on unchanged."""
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
-    parser.usage = (
-        "labkit test [-h] [--unit | --all | --night] [--yes] [--brokers B,… | --wine] [pytest arguments …]"
-    )
+    parser.usage = "labkit test [-h] [--unit | --all | --night] [--yes] [--brokers B,…] [pytest arguments …]"
     parser.add_argument(
         "--unit",
         action="store_true",
@@ -79,7 +72,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "run the broker tests on each of these brokers, as in node,3.10,4.3",
         _brokers,
     )
-    parser.add_argument("--wine", action="store_true", help="run the lab on Windows Python under Wine")
 
 
 def run(args: argparse.Namespace) -> int:
@@ -90,9 +82,9 @@ def run(args: argparse.Namespace) -> int:
     args.yes = args.yes or consent.in_ci()
     if not TESTS.is_dir():
         return _check_installation(args)
-    if args.unit and (args.all or args.night or args.brokers or args.wine):
+    if args.unit and (args.all or args.night or args.brokers):
         raise UsageError(
-            "--unit can't be combined with --all, --night, --brokers or --wine.", do="Run them separately."
+            "--unit can't be combined with --all, --night or --brokers.", do="Run them separately."
         )
     also = [bootstrap.TEST_REQUIREMENTS, bootstrap.CLASS_REQUIREMENTS, bootstrap.SITE_REQUIREMENTS]
     bootstrap.ensure_environment(args.argv, also=also, beside=lambda: _install_programs(args))
@@ -101,7 +93,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _check_installation(args: argparse.Namespace) -> int:
-    if args.unit or args.all or args.night or args.brokers or args.wine or args.pytest:
+    if args.unit or args.all or args.night or args.brokers or args.pytest:
         raise SetupError(
             "These arguments need the test suite, which isn't part of the installed package.",
             do="Run the command without arguments to check the core lessons, or run it in a clone of the repository.",

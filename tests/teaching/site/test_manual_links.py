@@ -37,7 +37,7 @@ def test_the_readme_is_the_home_page():
     [
         (PAGE, "../../labkit/errors.py", "labkit/errors.py"),
         (PAGE, "../../notebooks/production/", "notebooks/production"),
-        (PureWindowsPath(PAGE), "../../tests/wine/README.md#limits", "tests/wine/README.md#limits"),
+        (PureWindowsPath(PAGE), "../../tests/README.md#limits", "tests/README.md#limits"),
         (PurePosixPath("SECURITY.md"), "compose.yaml", "compose.yaml"),
     ],
 )
