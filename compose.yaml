@@ -20,7 +20,8 @@
 # Environment variables and their defaults:
 #
 #   RABBITMQ_IMAGE=rabbitmq:4.3-management   any -management image, 3.10 or later; delete the broker before you switch
-#                                            to an older version, which can't read the newer version's data
+#                                            to an older version, which can't read the newer version's data. The lab
+#                                            keeps a container's image, but `docker compose up` needs this every time
 #   LABKIT_AMQP_PORT=5672                    the ports on the host, published on loopback only
 #   LABKIT_MANAGEMENT_PORT=15672
 #   LABKIT_PROMETHEUS_PORT=15692

@@ -42,8 +42,8 @@ class ComposeBroker(LocalBroker):
 
     kind = "compose"
     _start_empty = (
-        "If a newer version of RabbitMQ wrote the broker's data, delete the data with `docker compose down"
-        " --volumes`."
+        "If another version of RabbitMQ wrote the broker's data, set RABBITMQ_IMAGE to that version's image, or"
+        " delete the data with `docker compose down --volumes`."
     )
     _running_interval = 1.0
 
@@ -56,7 +56,7 @@ class ComposeBroker(LocalBroker):
         own ignores the ports that the environment asks for, and so can run beside the lab's broker.
         """
         self.directory = state_directory(root)
-        self.image = image or os.environ.get("RABBITMQ_IMAGE") or DEFAULT_IMAGE
+        self._given_image = image or os.environ.get("RABBITMQ_IMAGE")
         self._given_project = project
         self._names = CLUSTER if cluster else (SINGLE_NODE,)
         self._suffix = "-cluster" if cluster else ""
@@ -69,6 +69,13 @@ class ComposeBroker(LocalBroker):
         self._state = StateFile(
             file.with_suffix(".json"), lock=file.with_suffix(".lock"), ports=self._usual_ports
         )
+
+    @property
+    def image(self) -> str:
+        """The image that the user asked for, or else the existing container's, which can read the volume's data."""
+        if self._given_image:
+            return self._given_image
+        return next((container["Config"]["Image"] for container in self._containers()), DEFAULT_IMAGE)
 
     @property
     def project(self) -> str:
@@ -183,14 +190,17 @@ class ComposeBroker(LocalBroker):
     def _requested_ports(self) -> dict[str, int]:
         return {} if self._given_project else super()._requested_ports()
 
+    def _containers(self, *nodes: str) -> list[Any]:
+        """Return the running and stopped containers of these nodes, as ``docker inspect`` describes them."""
+        ids = self._compose("ps", "--all", "--quiet", *self._services(nodes or self._names)).split()
+        return json.loads(docker("inspect", *ids)) if ids else []
+
     def _running(self, *nodes: str) -> dict[str, Any]:
         """Return the running containers of these nodes, by node, as ``docker inspect`` describes them."""
-        ids = self._compose("ps", "--all", "--quiet", *self._services(nodes or self._names)).split()
-        containers = json.loads(docker("inspect", *ids)) if ids else []
         services = dict(zip(self._services(self._names), self._names, strict=True))
         return {
             services[container["Config"]["Labels"]["com.docker.compose.service"]]: container
-            for container in containers
+            for container in self._containers(*nodes)
             if container["State"]["Running"]
         }
 
@@ -233,7 +243,7 @@ class ComposeBroker(LocalBroker):
     def _launch(self, nodes: Sequence[str], timeout: float) -> None:
         try:
             timeout = max(1.0, timeout) + ENGINE_TIMEOUT
-            self._compose("up", "--detach", *self._services(nodes), timeout=timeout)
+            self._compose("up", "--detach", *self._services(nodes), timeout=timeout, image=self.image)
         except EngineError as error:
             message = str(error.__cause__ or error)
             if "already allocated" in message or "address already in use" in message:
@@ -266,9 +276,14 @@ class ComposeBroker(LocalBroker):
         return [f"rabbitmq-{node}" if self._suffix else "rabbitmq" for node in nodes]
 
     def _compose(
-        self, *arguments: str, timeout: float = ENGINE_TIMEOUT, stdin: str = "", survive_signals: bool = False
+        self,
+        *arguments: str,
+        timeout: float = ENGINE_TIMEOUT,
+        stdin: str = "",
+        survive_signals: bool = False,
+        image: str = "",
     ) -> str:
-        """Run ``docker compose`` for this broker and return its output; see ``docker``."""
+        """Run ``docker compose`` for this broker and return its output; see ``docker``. Only ``up`` needs ``image``."""
         return docker(
             *("compose", "--project-directory", str(FILES), "--file", str(FILES / "compose.yaml")),
             *("--project-name", self.project),
@@ -276,7 +291,7 @@ class ComposeBroker(LocalBroker):
             *arguments,
             timeout=timeout,
             environment={variable(name): str(port) for name, port in self._ports().items()}
-            | {"RABBITMQ_IMAGE": self.image},
+            | {"RABBITMQ_IMAGE": image},
             stdin=stdin,
             survive_signals=survive_signals,
         )

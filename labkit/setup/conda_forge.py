@@ -15,9 +15,13 @@ from labkit.errors import SetupError
 from labkit.setup import python_packages
 from labkit.setup.download_advice import download_advice
 from labkit.setup.downloads import downloaded
+from labkit.setup.node_version import Version, as_text
 
 REQUIREMENTS = "labkit/setup/requirements.txt"
-SERIES = (4, 2)  # the series that new nodes get; the lessons and tests were run on its conda-forge build
+# A new node gets the newest of these tested series that the user's mirror offers.
+DEFAULT_SERIES = ((4, 2), (4, 3))
+# The name changes with the list, so that new nodes get a series that is added to it.
+DEFAULT_FOLDER = f"rabbitmq-{'-or-'.join(map(as_text, DEFAULT_SERIES))}"
 # The package depends on these for scripts that the lab never runs. They are a third of the files.
 NOT_NEEDED = ("perl", "socat", "libasprintf", "libgettextpo", "libiconv", "libxcrypt")
 RABBITMQ_SCRIPTS = "lib/rabbitmq/sbin"
@@ -38,14 +42,23 @@ def downloaded_rabbitmqs() -> list[Path]:
     return list(downloaded("rabbitmq-[0-9]*"))
 
 
-def download_rabbitmq(series: tuple[int, ...] = SERIES) -> None:
-    """Download the newest RabbitMQ of this series, and its Erlang. Raises SetupError with the reason."""
-    name = ".".join(map(str, series))
-    specs = [f"rabbitmq-server {name}.*"]
-    if series >= SERIES:
+def has_downloaded_default() -> bool:
+    """Return True if the lab has downloaded the newest of the ``DEFAULT_SERIES`` that the mirror offered."""
+    return any(downloaded(DEFAULT_FOLDER))
+
+
+def download_rabbitmq(series: Version | None = None) -> None:
+    """Download the newest RabbitMQ of this series, or of the ``DEFAULT_SERIES``, and its Erlang.
+
+    Raises SetupError with the reason.
+    """
+    candidates = [series] if series else DEFAULT_SERIES
+    specs = ["rabbitmq-server " + "|".join(f"{as_text(candidate)}.*" for candidate in candidates)]
+    if min(candidates) >= (4, 2):
         specs.append("erlang 27.*")
-    target = state_directory() / f"rabbitmq-{name}"
-    install(specs, target, f"RabbitMQ {name}", without=NOT_NEEDED, check=_require_working_erlang)
+    folder = f"rabbitmq-{as_text(series)}" if series else DEFAULT_FOLDER
+    title = f"RabbitMQ {as_text(series)}" if series else "RabbitMQ"
+    install(specs, state_directory() / folder, title, without=NOT_NEEDED, check=_require_working_erlang)
 
 
 def install(

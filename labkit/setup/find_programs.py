@@ -61,8 +61,9 @@ class RabbitMQ:
 def find_rabbitmq(node: Path | None = None) -> RabbitMQ:
     """Return the RabbitMQ for the private node in the directory ``node``, or for a new node.
 
-    That is the one in ``LABKIT_RABBITMQ_HOME``; or else one of the ``required_series``; or else the newest.
-    Raises BrokerNotInstalledError if there is none (or no Erlang for it), BrokerTooOldError if it is older than 3.9.
+    That is the one in ``LABKIT_RABBITMQ_HOME``; or else one of the ``required_series``; or else the newest of the
+    default series; or else the newest. Raises BrokerNotInstalledError if there is none (or no Erlang for it),
+    BrokerTooOldError if it is older than 3.9.
     """
     home = os.environ.get("LABKIT_RABBITMQ_HOME")
     program = _in_home(Path(home).expanduser()) if home else _choose(node)
@@ -108,7 +109,7 @@ def _requested_series() -> Version | None:
     if len(series) != 2 or series < OLDEST:
         raise UsageError(
             f"LABKIT_RABBITMQ_VERSION is {text!r}, which is not a RabbitMQ release series that the lab can use.",
-            do=f"Set it to a series such as {as_text(conda_forge.SERIES)} ({as_text(OLDEST)} or later), or unset it.",
+            do=f"Set it to a series such as 4.3 ({as_text(OLDEST)} or later), or unset it.",
             field="LABKIT_RABBITMQ_VERSION",
         )
     return series
@@ -131,7 +132,11 @@ def _choose(node: Path | None) -> RabbitMQ:
             f"{name} is not installed on this machine.",
             do=f"Run `python3 -m labkit broker start` to set it up, or install it yourself: {DOWNLOAD_PAGE}.",
         )
-    return max(programs, key=lambda program: (program.erlang is not None, program.version))
+    return max(programs, key=_preference)
+
+
+def _preference(program: RabbitMQ) -> tuple[bool, bool, Version]:
+    return program.erlang is not None, program.version[:2] in conda_forge.DEFAULT_SERIES, program.version
 
 
 def _in_home(home: Path) -> RabbitMQ:

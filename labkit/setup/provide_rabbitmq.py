@@ -5,9 +5,10 @@ Standard library only.
 A new node uses the first of these that is available:
 
 1. The RabbitMQ unpacked in ``LABKIT_RABBITMQ_HOME``.
-2. An installed RabbitMQ 4.2 or later.
-3. On Linux with glibc and on macOS, RabbitMQ 4.2 and Erlang 27 from conda-forge (about 110 MB).
-4. An installed RabbitMQ 3.9 or later.
+2. An installed RabbitMQ 4.3, the newest series that has been tested.
+3. On Linux with glibc and on macOS, RabbitMQ 4.3 and Erlang 27 from conda-forge (about 110 MB), or RabbitMQ 4.2 if
+   the mirror has no 4.3.
+4. Any other installed RabbitMQ, 3.9 or later.
 5. The system's package. On Debian and Ubuntu, it's unpacked into the state folder without root. Elsewhere, the lab
    offers to run ``brew`` or ``dnf``. A notebook never takes this step.
 
@@ -51,8 +52,9 @@ def is_needed(node: Path | None) -> bool:
         return True
     if required_series(node) or (node and node_version.has_data(node)):
         return False
-    can_fetch = conda_forge.has_rabbitmq() and CONDA_FORGE_FAILED not in os.environ
-    return can_fetch and program.version < conda_forge.SERIES
+    if program.version[:2] == max(conda_forge.DEFAULT_SERIES) or conda_forge.has_downloaded_default():
+        return False
+    return conda_forge.has_rabbitmq() and CONDA_FORGE_FAILED not in os.environ
 
 
 def provide(node: Path | None = None, *, yes: bool = False, download_only: bool = False) -> None:
@@ -68,7 +70,7 @@ def provide(node: Path | None = None, *, yes: bool = False, download_only: bool 
             advice = f"Install it ({DOWNLOAD_PAGE}). {_how_to_change_series(node)}"
         raise BrokerNotInstalledError(_what_is_missing(node), do=advice)
     try:
-        conda_forge.download_rabbitmq(series or conda_forge.SERIES)
+        conda_forge.download_rabbitmq(series)
     except SetupError as error:
         if download_only:
             raise BrokerNotInstalledError(
@@ -77,7 +79,7 @@ def provide(node: Path | None = None, *, yes: bool = False, download_only: bool 
         os.environ[CONDA_FORGE_FAILED] = "1"
         say(error.what)
         program = _available(node) or _from_system_packages(node, series, error, yes)
-        say(f"The lab will use RabbitMQ {program.version_text} from the system packages instead.")
+        say(f"The lab will use RabbitMQ {program.version_text} instead.")
 
 
 def _available(node: Path | None) -> RabbitMQ | None:

@@ -1,5 +1,6 @@
 """The broker of compose.yaml, on a machine with a Docker engine."""
 
+import json
 import os
 import signal
 import socket
@@ -68,6 +69,32 @@ def test_the_log_has_no_escape_sequences(monkeypatch, tmp_path):
     line = "2026-12-20 17:00:00.1+00:00 [info] <0.9.0> started"
     monkeypatch.setattr(compose_broker, "docker", lambda *_, **__: f"\x1b[2K\x1b[38;5;87m{line}\x1b[0m\n")
     assert ComposeBroker(root=tmp_path, project="test").logs() == line
+
+
+@pytest.mark.parametrize(
+    ("existing", "requested", "started"),
+    [
+        (None, "", compose_broker.DEFAULT_IMAGE),
+        ("rabbitmq:3.13-management", "", "rabbitmq:3.13-management"),
+        ("rabbitmq:3.13-management", "rabbitmq:4.0-management", "rabbitmq:4.0-management"),
+    ],
+)
+def test_a_container_keeps_its_image_unless_another_is_requested(
+    monkeypatch, tmp_path, existing, requested, started
+):
+    images = []
+
+    def engine(*arguments, environment=None, **_):
+        if "up" in arguments:
+            images.append(environment["RABBITMQ_IMAGE"])
+        if "inspect" in arguments:
+            return json.dumps([{"Config": {"Image": existing}, "State": {"Running": False}}])
+        return "container-id" if existing and "--all" in arguments else ""
+
+    monkeypatch.setattr(compose_broker, "docker", engine)
+    monkeypatch.setenv("RABBITMQ_IMAGE", requested)
+    ComposeBroker(root=tmp_path, project="test")._launch(["rabbitmq"], timeout=1)
+    assert images == [started]
 
 
 @pytest.mark.compose

@@ -27,7 +27,7 @@ def started(tmp_path, monkeypatch):
     def download(series):
         if series == (4, 0):
             raise SetupError("conda-forge has no RabbitMQ 4.0.", do="Try another series.")
-        fake_machine.downloaded(f"{node_version.as_text(series)}.1")
+        fake_machine.downloaded(f"{node_version.as_text(series or (4, 3))}.1")
 
     def find(on_progress):
         in_docker = os.environ["LABKIT_BROKER"] == "compose"
@@ -58,7 +58,7 @@ def passing_tests(arguments):
 
 def test_without_docker_each_series_is_downloaded_and_the_default_stays_the_same(started):
     assert several_brokers.run(["3.10", "9.9", "node"], [], passing_tests) == 0
-    assert started == ["3.10.1", "9.9.1", f"{node_version.as_text(conda_forge.SERIES)}.1"]
+    assert started == ["3.10.1", "9.9.1", "4.3.1"]
 
 
 def test_a_series_overrides_the_rabbitmq_that_the_environment_names(started, tmp_path, monkeypatch):

@@ -11,12 +11,12 @@ import pytest
 import trustme
 from support.base.servers import free_port
 from support.commands.terminal import ROOT
-from support.setup.conda_mirror import ERLANG, RABBITMQ, archive, serving
-from support.setup.fake_machine import forget_real_programs
+from support.setup.conda_mirror import ERLANG, RABBITMQ, archive, rabbitmq, serving
+from support.setup.fake_machine import downloaded, forget_real_programs, node_with_data
 from support.waiting import PATIENCE, until
 
 from labkit.errors import SetupError
-from labkit.setup import conda_forge, python_packages
+from labkit.setup import conda_forge, node_version, provide_rabbitmq, python_packages
 from labkit.setup.find_programs import find_rabbitmq
 
 pytestmark = pytest.mark.skipif(not conda_forge.has_rabbitmq(), reason="conda-forge has no RabbitMQ for it.")
@@ -65,8 +65,18 @@ def test_the_tried_series_comes_from_the_users_mirror_and_nothing_else_is_left(m
     assert program.version == (4, 2, 5)
     assert " " not in str(program.server), "its start script has no quotes"
     assert not mirror.downloads("perl-5.32.1-0.tar.bz2")
-    assert {entry.name for entry in lab_folder.iterdir()} == {"rabbitmq-4.2", "conda-forge.lock"}
+    assert {entry.name for entry in lab_folder.iterdir()} == {conda_forge.DEFAULT_FOLDER, "conda-forge.lock"}
     assert files_with("s3cret-of-the-mirror", lab_folder) == []
+
+
+def test_a_new_node_gets_the_newest_tested_series_and_an_existing_node_keeps_its_own(mirror, lab_folder):
+    for version in ("4.3.2", "4.3.4", "4.4.0rc1", "4.4.2"):
+        mirror.add(*rabbitmq(version))
+    downloaded("4.2.5")
+    node = node_with_data(lab_folder.parent, {node_version.RECORD: "4.2.5"})
+    assert provide_rabbitmq.is_needed(None) and not provide_rabbitmq.is_needed(node)
+    provide_rabbitmq.provide(download_only=True)
+    assert (find_rabbitmq().version, find_rabbitmq(node).version) == ((4, 3, 4), (4, 2, 5))
 
 
 @pytest.mark.parametrize("source", ["conda", "environment", "pip", "pixi"])

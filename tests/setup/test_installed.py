@@ -215,7 +215,7 @@ def test_the_first_cell_downloads_rabbitmq_and_recovers_from_an_interrupt(usual)
     assert jupyter.run_cell(usual.page, "Lab(", interrupt)[-1].ename == "KeyboardInterrupt"
     assert not list(state.glob("rabbitmq*"))
     assert "python -m labkit broker stop" in str(jupyter.run_cell(usual.page, "Lab("))
-    assert (state / "rabbitmq-4.2").is_dir() and PrivateBroker(root=usual.clone).running()
+    assert (state / conda_forge.DEFAULT_FOLDER).is_dir() and PrivateBroker(root=usual.clone).running()
 
 
 def test_a_lesson_runs_by_the_usual_route_with_its_link_and_its_terminal(usual):

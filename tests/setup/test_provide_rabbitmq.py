@@ -23,7 +23,7 @@ not_on_windows = pytest.mark.skipif(
 
 
 class CondaForge:
-    """Stands in for the download, and lists the series that were asked for."""
+    """Stands in for the download, and lists the series that were asked for. Its newest series is 4.2."""
 
     def __init__(self):
         self.requests = []
@@ -33,7 +33,10 @@ class CondaForge:
         self.requests.append(series)
         if not self.answers:
             raise SetupError("conda-forge doesn't answer.", do="Check the connection.")
-        downloaded(f"{node_version.as_text(series)}.5")
+        if series:
+            downloaded(f"{node_version.as_text(series)}.5")
+        else:
+            downloaded("4.2.5", conda_forge.DEFAULT_FOLDER)
 
 
 @pytest.fixture
@@ -54,12 +57,12 @@ def version_after_setup():
 
 
 @not_on_windows
-@pytest.mark.parametrize("package", [None, "3.8.9", "3.10.8", "4.0.5"])
-def test_a_new_node_gets_a_current_rabbitmq_once(machine, channel, package):
+@pytest.mark.parametrize("package", [None, "3.8.9", "3.10.8", "4.0.5", "4.2.1", "4.9.0"])
+def test_a_new_node_gets_a_tested_rabbitmq_once(machine, channel, package):
     if package:
         installed(machine / PACKAGES, package)
     assert version_after_setup() == version_after_setup() == "4.2.5"
-    assert channel.requests == [(4, 2)]
+    assert channel.requests == [None]
 
 
 def test_a_current_package_is_used_without_a_download(machine, channel):

@@ -128,6 +128,7 @@ def docker_without_the_image(monkeypatch, tmp_path):
     monkeypatch.setattr(os, "environ", {"LABKIT_HOME": str(tmp_path)})
     monkeypatch.setattr(ComposeBroker, "require_engine", lambda self: None)
     monkeypatch.setattr(ComposeBroker, "exists", lambda self: False)
+    monkeypatch.setattr(ComposeBroker, "_containers", lambda *_: [])
     monkeypatch.setattr(ComposeBroker, "fetch_image", lambda self, **_: pulled.append(self.image))
     monkeypatch.setattr(PrivateBroker, "require_program", lambda self: None)
     monkeypatch.setattr(conda_forge, "has_rabbitmq", lambda: True)

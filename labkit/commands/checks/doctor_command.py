@@ -154,7 +154,9 @@ def _diagnose_version(program: RabbitMQ) -> Diagnosis:
     if program.version < COUNTS_DEAD_LETTERS:
         advice = "Install RabbitMQ 3.10 or later to get the dead-letter counts in lesson 08. See docs/setup/brokers.md."
         return Diagnosis(text, advice)
-    if program.version < conda_forge.SERIES and node_version.has_data(arguments.node_directory()):
+    if program.version < max(conda_forge.DEFAULT_SERIES) and node_version.has_data(
+        arguments.node_directory()
+    ):
         text += (
             "; the node keeps using the version that created its data (to switch, see docs/setup/brokers.md)"
         )

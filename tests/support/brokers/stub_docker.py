@@ -19,7 +19,11 @@ def use(node, volume, monkeypatch):
     }
     container = {
         "State": {"Running": True, "Paused": False, "StartedAt": "2026-01-01T00:00:00Z"},
-        "Config": {"Labels": {"com.docker.compose.service": "rabbitmq"}, "Env": []},
+        "Config": {
+            "Labels": {"com.docker.compose.service": "rabbitmq"},
+            "Env": [],
+            "Image": compose_broker.DEFAULT_IMAGE,
+        },
         "NetworkSettings": {"Ports": ports},
     }
     commands = []

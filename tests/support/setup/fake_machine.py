@@ -53,9 +53,9 @@ def installed(place, version):
     return _add_rabbitmq(place / f"rabbitmq_server-{version}" / "sbin", version)
 
 
-def downloaded(version):
+def downloaded(version, folder=None):
     """Create a folder that looks like this RabbitMQ from conda-forge, and return it."""
-    root = paths.state_directory() / f"rabbitmq-{version.rpartition('.')[0]}"
+    root = paths.state_directory() / (folder or f"rabbitmq-{version.rpartition('.')[0]}")
     _add_rabbitmq(root / conda_forge.RABBITMQ_SCRIPTS, version)
     add_erlang((root / conda_forge.ERLANG_PROGRAMS).parent)
     return root
