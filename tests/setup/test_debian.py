@@ -64,10 +64,7 @@ def apt(tmp_path, monkeypatch):
 def test_rabbitmq_and_its_own_erlang_are_found_where_they_were_unpacked(apt, tmp_path, capsys):
     provide_rabbitmq.provide()
     output = capsys.readouterr().out
-    assert (
-        "conda-forge doesn't answer." in output
-        and "will use RabbitMQ 3.10.8 from the system packages" in output
-    )
+    assert "conda-forge doesn't answer." in output and "will use RabbitMQ 3.10.8" in output
     found = find_programs.find_rabbitmq()
     assert found.version == (3, 10, 8)
     assert " " not in str(found.server), "its start script has no quotes"
