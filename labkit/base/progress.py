@@ -26,10 +26,6 @@ EMPTY = {"text/html": "", "text/plain": ""}
 
 _terminal_lock = threading.RLock()
 _on_last_line: list[Wait] = []
-# Terminal codes for a display that is redrawn in place
-UP = "\x1b[{}F"
-CLEAR = "\x1b[J"
-LINE_END = "\x1b[K\n"
 
 
 class Wait:

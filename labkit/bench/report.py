@@ -11,7 +11,6 @@ from importlib import metadata
 from pathlib import Path
 
 import psutil
-from tabulate import tabulate
 
 from labkit import __version__
 from labkit.base.file_owners import FileKind
@@ -41,6 +40,7 @@ from labkit.bench.results import Section
 from labkit.brokers import Broker
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
+from labkit.results.table_text import text_table
 
 Table = dict[str, dict[str, float]]  # row, column
 ROUNDS = 5
@@ -168,13 +168,12 @@ def _save(
 
 def _text(table: Table) -> str:
     """Return the table as text, with three digits of each number below 1,000."""
+    columns = list(dict.fromkeys(column for cells in table.values() for column in cells))
     rows = []
     for name, cells in table.items():
-        row = {"": LABELS.get(name, name)}
-        for column, value in cells.items():
-            row[LABELS.get(column, column)] = f"{round(value, 0 if value >= 1000 else 2):,g}"
-        rows.append(row)
-    return tabulate(rows, "keys", "plain", disable_numparse=True, stralign="right")
+        texts = {column: f"{round(value, 0 if value >= 1000 else 2):,g}" for column, value in cells.items()}
+        rows.append([LABELS.get(name, name), *(texts.get(column, "") for column in columns)])
+    return text_table(rows, ["", *(LABELS.get(column, column) for column in columns)], left=0, rule=False)
 
 
 def rate(lab: Lab, client: str, prefetch: int, count: int, url: str = "") -> float:

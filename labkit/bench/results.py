@@ -5,9 +5,8 @@ from dataclasses import asdict, dataclass, field
 from statistics import median
 from typing import NamedTuple
 
-from tabulate import tabulate
-
 from labkit.bench.costs import alternate
+from labkit.results.table_text import text_table
 
 
 class Timing(NamedTuple):
@@ -119,7 +118,7 @@ class Section:
         return {"name": name, "note": self.note, "found": results}
 
     def __str__(self) -> str:
-        table = tabulate([result.cells() for result in self.found], tablefmt="plain", disable_numparse=True)
+        table = text_table(result.cells() for result in self.found)
         return f"{table}\n{self.note}".strip()
 
 

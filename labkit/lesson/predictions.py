@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit.base import checks
+from labkit.base.markup import fragment
 from labkit.base.notebook import show
 from labkit.errors import UsageError
 from labkit.lesson import changes, votes
@@ -15,6 +16,7 @@ from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.given_answers import answers
 from labkit.lesson.prediction_note import PredictionNote
 from labkit.lesson.reworded_options import option_for
+from labkit.results.table_text import html_table
 
 ASKED = "Predict: "
 # The key in an output's metadata that tells `labkit course` whether an outcome is one of the options.
@@ -405,26 +407,29 @@ class _Grid(Prediction):
         return Passage("\n".join([question, *lines]), paragraph(question).markup + table)
 
     def _compared(self, outcome: Any, answer: Any) -> tuple[list[str], str]:
-        cell = 'style="text-align:left; padding:.2em .8em"'
+        cell = "<b>{{ measured }}</b>{% if verdict %}<br><small>{{ verdict }}</small>{% endif %}"
         lines = []
-        rows = ""
+        rows = []
         columns = _headings(self.columns, [column for _, column in outcome])
         for row in _headings(self.rows, [row for row, _ in outcome]):
-            rows += f"<tr><th {cell}>{html.escape(str(row))}</th>"
+            cells = [row]
             for column in columns:
                 measured = outcome.get((row, column), "–")
                 guess = (answer or {}).get((row, column))
                 line = f"  {row}, {column}: {measured}"
-                content = f"<b>{html.escape(str(measured))}</b>"
+                verdict = ""
                 if guess is not None:
                     verdict = "✔ as you predicted" if guess == measured else f"✘ you predicted: {guess}"
                     line += f" ({verdict})"
-                    content += f"<br><small>{html.escape(verdict)}</small>"
                 lines.append(line)
-                rows += f"<td {cell}>{content}</td>"
-            rows += "</tr>"
-        head = "".join(f"<th {cell}>{html.escape(str(column))}</th>" for column in columns)
-        return lines, f'<table style="font-size:1em; margin:.4em 0"><tr><th></th>{head}</tr>{rows}</table>'
+                cells.append(fragment(cell, measured=measured, verdict=verdict))
+            rows.append(cells)
+        styles = ["text-align:left; padding:.2em .8em"]
+        table = html_table(
+            rows, ["", *columns], css="font-size:1em; margin:.4em 0", cell_css=styles, row_heads=True
+        )
+        # A plain string, because the callers add it to HTML that Markup would escape.
+        return lines, str(table)
 
 
 def _headings(asked: Sequence[str], measured: Sequence[str]) -> Sequence[str]:

@@ -7,14 +7,13 @@ be replayed in a saved notebook.
 import functools
 import html
 import json
-import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from labkit.base.live_screen import LiveScreen
 from labkit.base.log import ignoring
 from labkit.base.notebook import heard_at_once, in_notebook, runs_for_readers, show, widget_advice
 from labkit.base.notebook_server import missing_widgets
-from labkit.base.streams import enable_escape_sequences
 from labkit.base.words import plain
 from labkit.ledger import Ledger
 from labkit.live import front_end
@@ -148,26 +147,18 @@ class TerminalView:
     press: object = None  # there are no buttons
 
     def __init__(self) -> None:
-        enable_escape_sequences()
-        self._live = sys.stdout.isatty()
-        self._lines = 0
+        self._screen = LiveScreen()
 
     def draw(self, scene: Scene, text: Text) -> None:
         """Redraw the picture."""
-        if self._live:
-            up = f"\x1b[{self._lines}F" if self._lines else ""
-            lines = plain(text()).split("\n")
-            with ignoring(OSError, ValueError):  # the terminal was closed
-                sys.stdout.write(up + "".join(f"{line}\x1b[K\n" for line in lines) + "\x1b[J")
-                sys.stdout.flush()
-            self._lines = len(lines)
+        if self._screen.is_interactive:
+            self._screen.draw(text().split("\n"))
 
     def end(self, scene: Scene, text: Text) -> None:
-        """Draw the last picture."""
-        if self._live:
-            self.draw(scene, text)
-        else:
-            print(plain(text()))
+        """Print the last picture in full."""
+        self._screen.erase()
+        with ignoring(OSError, ValueError):  # the terminal was closed
+            print(plain(text()), flush=True)
 
 
 def choose_view() -> NotebookView | TerminalView:

@@ -1,9 +1,9 @@
 """Tables that show which worker received which task, and what happened to it."""
 
-import html
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from labkit.base.markup import fragment, render
 from labkit.base.words import some
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Kind, Ledger, Outcome
@@ -69,6 +69,19 @@ _STYLES = {
     ),
     "rejected": ("!", "rejected", _PURPLE, "dashed"),
 }
+_DELIVERIES_HTML = """\
+{% for cell in cells[:most] %}
+  {% set mark, meaning, color, border = styles[cell.result] -%}
+  <span title="{{ meaning }}" style="display:inline-block; min-width:2.6em; text-align:center; margin:.12em; \
+padding:.12em .35em; border:{{ 3 if border == 'double' else 2 }}px {{ border }} {{ color }}; border-radius:.3em; \
+background:{{ color }}22"><span style="{{ 'text-decoration:line-through;' if cell.result == 'lost' else '' }}">
+  {{- cell.label }}</span> <b>{{ mark }}</b></span>
+{%- endfor %}
+{% if cells[most:] %}<span style="padding:.15em .5em">and {{ cells[most:] | length }} more</span>{% endif %}"""
+_TABLE_HTML = """\
+{{ table }}<div style="font-size:1.1em; opacity:.85">
+{%- for words in key %}<span style="display:inline-block; margin-right:1.6em">{{ words }}</span>{% endfor -%}
+</div><div style="font-size:1.15em; margin:.2em 0">{{ text }}</div>"""
 
 
 @dataclass(frozen=True)
@@ -114,36 +127,20 @@ class DeliveryTable:
         return [f"{mark} {' / '.join(texts)}" for mark, texts in meanings.items()]
 
     def _repr_html_(self) -> str:
-        entry = '<span style="display:inline-block; margin-right:1.6em">{}</span>'
-        key = "".join(entry.format(html.escape(words)) for words in self._key())
-        rows = [(f"<b>{html.escape(name)}</b>", _row_html(cells)) for name, cells in self.rows.items()]
+        rows = [
+            (
+                fragment("<b>{{ name }}</b>", name=name),
+                fragment(_DELIVERIES_HTML, cells=cells, most=MOST_CELLS, styles=_STYLES),
+            )
+            for name, cells in self.rows.items()
+        ]
         name_css = "text-align:left; vertical-align:top; padding:.35em .8em .35em 0; font-size:1.1em"
         table = html_table(
             rows,
             css="margin:.3em 0; font-size:1.15em; max-width:56em",
             cell_css=(name_css, "text-align:left; padding:.15em 0; white-space:normal"),
         )
-        return (
-            f'{table}<div style="font-size:1.1em; opacity:.85">{key}</div>'
-            f'<div style="font-size:1.15em; margin:.2em 0">{html.escape(self.text)}</div>'
-        )
-
-
-def _row_html(cells: tuple[Cell, ...]) -> str:
-    shown = "".join(_cell_html(cell) for cell in cells[:MOST_CELLS])
-    more = len(cells) - MOST_CELLS
-    return shown + (f'<span style="padding:.15em .5em">and {more} more</span>' if more > 0 else "")
-
-
-def _cell_html(cell: Cell) -> str:
-    mark, meaning, color, border = _STYLES[cell.result]
-    line_through = "text-decoration:line-through;" if cell.result == "lost" else ""
-    width = 3 if border == "double" else 2
-    return (
-        f'<span title="{meaning}" style="display:inline-block; min-width:2.6em; text-align:center; margin:.12em;'
-        f" padding:.12em .35em; border:{width}px {border} {color}; border-radius:.3em;"
-        f' background:{color}22"><span style="{line_through}">{html.escape(cell.label)}</span> <b>{mark}</b></span>'
-    )
+        return render(_TABLE_HTML, table=table, key=self._key(), text=self.text)
 
 
 def who_had_what(run: Run | Ledger) -> DeliveryTable:

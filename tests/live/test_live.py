@@ -385,15 +385,20 @@ def test_only_a_lab_can_be_watched():
 
 
 def test_a_terminal_is_redrawn_and_a_pipe_gets_only_the_last_picture(capsys, monkeypatch):
+    monkeypatch.setenv("FORCE_COLOR", "1")
     into_pipe = TerminalView()
     into_pipe.draw({}, lambda: "first")
     into_pipe.end({}, lambda: "last")
     assert capsys.readouterr().out == "last\n"
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    monkeypatch.setenv("TERM", "xterm")
     terminal = TerminalView()
     terminal.draw({}, lambda: "one\ntwo")
     terminal.draw({}, lambda: "three\nfour")
-    assert "\x1b[2F" in capsys.readouterr().out
+    first, _, second = capsys.readouterr().out.partition("one\ntwo\n")
+    assert second.count("\x1b[1A") == 2  # one line up
+    assert second.endswith("three\nfour\n")
+    assert first.endswith("\x1b[?25h")  # the cursor stays visible
 
 
 def test_the_text_has_a_line_for_the_queue_and_for_each_worker():

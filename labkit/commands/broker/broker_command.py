@@ -6,12 +6,12 @@ A broker that you start this way keeps running after JupyterLab exits. If the br
 
 import argparse
 import os
-from collections.abc import Sequence
 from datetime import timedelta
 
 from labkit.base.progress import say
 from labkit.commands.shared import arguments
 from labkit.errors import LabError
+from labkit.results.table_text import text_table
 from labkit.setup import bootstrap
 lazy from labkit.brokers import Broker, Status
 
@@ -91,20 +91,14 @@ def _print_nodes(broker: Broker) -> int:
         one = broker.status(node)
         state, uptime = "up" if one.running else "down", _uptime(one, unknown="")
         rows.append((node, state, one.amqp, one.management or "", one.rabbitmq_version or "", uptime))
-    _print_table(rows)
+    say(text_table(rows))
     if notes := _notes(broker):
-        _print_table(notes)
+        say(text_table(notes))
     return 0 if any(row[1] == "up" for row in rows) else DOWN
 
 
 def _uptime(status: Status, unknown: str) -> str:
     return unknown if status.uptime is None else str(timedelta(seconds=int(status.uptime)))
-
-
-def _print_table(rows: Sequence[tuple[str, ...]]) -> None:
-    from tabulate import tabulate
-
-    say(tabulate(rows, tablefmt="plain", disable_numparse=True))
 
 
 def _why_down(broker: Broker) -> str:
@@ -132,7 +126,7 @@ def _print_status(broker: Broker) -> int:
         ("Management UI:", status.management or "none"),
         ("Uptime:", _uptime(status, unknown="unknown")),
     ]
-    _print_table([*rows, *_notes(broker)])
+    say(text_table([*rows, *_notes(broker)]))
     return 0
 
 

@@ -6,16 +6,16 @@ import textwrap
 from collections import Counter
 from dataclasses import replace
 
-from labkit.base.progress import CLEAR, LINE_END, UP, say
+from labkit.base.progress import say
 from labkit.base.words import called, listed, plain, plural
 from labkit.commands.tap.tap_held_tasks import HINT, HeldReminders, delayed_sentence, held_sentence
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.worker_record import done_or_acknowledged
+from labkit.results.table_text import text_table
 from labkit.tap import Tap, TappedConnection
 from labkit.tap.heartbeats import MISSED_HEARTBEATS
 
 HEADS = ["Connection", "Queues", "Prefetch", "Published", "Held", "Acked", "Redelivered"]
-ALIGN = [str.ljust, str.ljust, *[str.rjust] * 5]
 ALL_QUEUES_HINT = "To watch every queue, use --queue '*'."
 HEARTBEAT_HINT = (
     "This usually means that a long task is blocking the thread that sends the heartbeats. Do the work in another"
@@ -30,7 +30,10 @@ NETWORK_FAULTS = (
 MIN_QUEUES_WIDTH = 10  # characters
 MAX_HOLDERS = 3  # connections whose held tasks are described below the table
 _ADDED_FIELDS = ("subscriptions", "consumers", "published", "held", "delayed", "acknowledged", "redelivered")
-# Escape sequences: move up some lines; clear everything below; save and restore the cursor; clear the rest of the line.
+# The table is redrawn with these escape sequences, because rich's Live would erase a command that is being typed.
+UP = "\x1b[{}F"
+CLEAR = "\x1b[J"
+LINE_END = "\x1b[K\n"
 SAVE_CURSOR = "\x1b7"
 RESTORE_CURSOR = "\x1b8"
 
@@ -201,13 +204,8 @@ def _table_lines(connections: list[TappedConnection], width: int) -> list[str]:
 
 
 def _aligned(rows: list[list[str]]) -> list[str]:
-    """Return the headings and rows as columns. ``text_table`` pads its headings too much for an 80-column terminal."""
-    table = [HEADS, *rows]
-    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
-    return [
-        "  ".join(align(cell, width) for cell, width, align in zip(row, widths, ALIGN, strict=True)).rstrip()
-        for row in table
-    ]
+    # The headings are an ordinary row, because their margins wouldn't fit an 80-column terminal.
+    return text_table([HEADS, *rows], left=2).split("\n")
 
 
 def _holding_sentences(connections: list[TappedConnection]) -> list[str]:

@@ -16,6 +16,7 @@ import pika
 import trustme
 from pika.adapters.utils.connection_workflow import AMQPConnectionWorkflowFailed
 
+from labkit.base.markup import fragment
 from labkit.base.notebook import show
 from labkit.base.words import brief, plural
 from labkit.errors import UsageError
@@ -31,6 +32,7 @@ from labkit.exercises.shared.call_answer import call_function
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab, accounts, virtual_host
+from labkit.results.table_text import html_table
 
 PASSWORD_BYTES = 8  # random bytes in a password
 SHOWN = 1100  # characters of the eavesdropped bytes
@@ -94,18 +96,19 @@ def show_bytes(heard: Iterable[bytes], *secrets: str) -> str:
 
 def show_results(rows: Mapping[str, object]) -> None:
     """Show the result of each attempt: an error with its class and message, anything else as it is."""
-    cell = 'style="text-align:left; vertical-align:top; padding:.25em 1em .25em 0; white-space:normal"'
-    text, body = [], ""
+    cell = "text-align:left; vertical-align:top; padding:.25em 1em .25em 0; white-space:"
+    text, cells = [], []
     for attempted, result in rows.items():
         outcome = cause_of(result)
         name, words = str(outcome), ""
         if isinstance(outcome, BaseException):
             name, words = type(outcome).__name__, error_text(outcome)
         text.append(f"{attempted}: {name} {words}".rstrip())
-        first = cell.replace("white-space:normal", "white-space:nowrap")
-        body += f"<tr style='background:transparent'><td {first}>{html.escape(attempted)}</td>"
-        body += f"<td {cell}><b>{html.escape(name)}</b><br>{html.escape(words)}</td></tr>"
-    show("\n".join(text), f'<table style="font-size:1.1em; max-width:58em">{body}</table>')
+        cells.append([attempted, fragment("<b>{{ name }}</b><br>{{ words }}", name=name, words=words)])
+    table = html_table(
+        cells, css="font-size:1.1em; max-width:58em", cell_css=(f"{cell}nowrap", f"{cell}normal")
+    )
+    show("\n".join(text), table)
 
 
 def cause_of(result: object) -> object:

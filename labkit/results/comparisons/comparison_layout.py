@@ -1,9 +1,9 @@
 """Lay out a comparison's verdict and table, on one screen or in full, as plain text or as HTML."""
 
-import html
 import textwrap
 from collections.abc import Sequence
 
+from labkit.base.markup import fragment, render
 from labkit.base.words import called
 from labkit.results.comparisons import comparison_table
 from labkit.results.comparisons.comparison_summary import key_rows
@@ -22,6 +22,15 @@ NAME_WIDTH = 13  # characters of a name above a column; four strategies then fit
 ROW_NAME_WIDTHS = (44, 34, 28, 22, 16)  # characters of a name at the start of a row, from best to worst
 HEADING_WIDTH = 14  # characters of a measure's name above a column
 FULL_TABLE_HINT = "Print comparison.table() to see every measure."
+_HTML = """\
+<div style="overflow-x:auto; font-size:1.05em">
+{% if not text_first %}{{ key_table }}{% endif %}
+<div style="margin:.3em 0; font-size:1.3em; line-height:1.35">{{ text }}</div>
+{% if text_first %}{{ key_table }}{% endif %}
+<details><summary style="cursor:pointer; opacity:.8">The full table, and what its rows mean</summary>{{ full_table }}
+{%- for note in notes %}<p>{{ note }}</p>{% endfor %}
+{% for row in rows if row.meaning %}<div><b>{{ row.heading }}</b>: {{ row.meaning }}</div>{% endfor %}
+</details></div>"""
 
 
 def summary(verdict: Verdict, width: int = WIDTH, hint: str = FULL_TABLE_HINT) -> str:
@@ -47,20 +56,14 @@ def full_text(verdict: Verdict, width: int = WIDTH) -> str:
 def as_html(verdict: Verdict) -> str:
     """Return the summary for a notebook, with the full table, its notes and its meanings folded away."""
     rows = comparison_table.rows(verdict)
-    key = _html_table(verdict, _in_table_order(rows, key_rows(verdict)))
-    text = html.escape(verdict_text.text(verdict))
-    text = f'<div style="margin:.3em 0; font-size:1.3em; line-height:1.35">{text}</div>'
-    notes = "".join(f"<p>{html.escape(note)}</p>" for note in verdict_text.notes(verdict))
-    meanings = "".join(
-        f"<div><b>{html.escape(row.heading)}</b>: {html.escape(row.meaning)}</div>"
-        for row in rows
-        if row.meaning
-    )
-    content = text + key if label_caveats(verdict.results) else key + text
-    return (
-        f'<div style="overflow-x:auto; font-size:1.05em">{content}'
-        '<details><summary style="cursor:pointer; opacity:.8">The full table, and what its rows mean</summary>'
-        f"{_html_table(verdict, rows)}{notes}{meanings}</details></div>"
+    return render(
+        _HTML,
+        text=verdict_text.text(verdict),
+        text_first=label_caveats(verdict.results),
+        key_table=_html_table(verdict, _in_table_order(rows, key_rows(verdict))),
+        full_table=_html_table(verdict, rows),
+        notes=verdict_text.notes(verdict),
+        rows=rows,
     )
 
 
@@ -135,11 +138,11 @@ def _width(table: str) -> int:
 def _table(columns: list[list[str]]) -> str:
     """Return the table as text, the first row as its head."""
     heads, *rows = zip(*columns, strict=True)
-    return text_table(rows, heads, align=["left", *["right"] * (len(columns) - 1)])
+    return text_table(rows, heads, left=1)
 
 
 def _html_table(verdict: Verdict, rows: Sequence[Row]) -> str:
-    cells = [[f"<b>{html.escape(row.heading)}</b>", *map(html.escape, row.texts)] for row in rows]
+    cells = [[fragment("<b>{{ row.heading }}</b>", row=row), *row.texts] for row in rows]
     heads = [_corner(verdict), *(result.name for result in verdict.results)]
     cell = "padding:.2em .6em; vertical-align:bottom; white-space:nowrap; text-align:"
     return html_table(

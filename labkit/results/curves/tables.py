@@ -49,7 +49,7 @@ def table(curves: Curves, quantity: Quantity, width: int) -> str:
     if curves.axis.name:
         tables = _side_by_side(curves, cells, width)
     else:
-        tables = [text_table(zip(map(one_line, curves.labels), cells[0], strict=True), style="plain")]
+        tables = [text_table(zip(map(one_line, curves.labels), cells[0], strict=True))]
     return "\n".join(
         filter(None, [textwrap.fill(f"{heading}:", width), "\n\n".join(tables), textwrap.fill(legend, width)])
     )

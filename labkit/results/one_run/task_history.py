@@ -1,10 +1,10 @@
 """Show everything that happened to one task, line by line."""
 
-import html
 import re
 from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from labkit.base.markup import fragment, render
 from labkit.base.words import duration, listed
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Event, Kind, Ledger, Outcome, TaskStates, WorkerRecord
@@ -111,16 +111,20 @@ class TaskHistory:
         hidden = len(rows) - FIRST_LINES - LAST_LINES
         if hidden > 1:
             rows[FIRST_LINES:-LAST_LINES] = [("", "", f"… {hidden:,} more lines …")]
-        return (
-            f'<div class="lk-task-history"><b>{html.escape(self.title)}</b>'
-            f"{html_table(rows)}Status: <b>{Place.of(self.outcome).value}</b>.</div>"
+        return render(
+            '<div class="lk-task-history"><b>{{ title }}</b>{{ table }}Status: <b>{{ status }}</b>.</div>',
+            title=self.title,
+            table=html_table(rows),
+            status=Place.of(self.outcome).value,
         )
 
 
 def _row(one: Entry) -> tuple[str, str, str]:
     waited = f"+ {duration(one.after)}" if one.after >= 0.0005 else ""
-    note = f"<small>{html.escape(one.note)}</small>" if one.note else ""
-    return f"{one.at:.3f} s", waited, f"{html.escape(one.what)}{note}"
+    what = fragment(
+        "{{ entry.what }}{% if entry.note %}<small>{{ entry.note }}</small>{% endif %}", entry=one
+    )
+    return f"{one.at:.3f} s", waited, what
 
 
 def task_history(run: Run | Ledger, task: str) -> TaskHistory:

@@ -79,7 +79,7 @@ def _print_tables(
             rows.append((name, queues[name].type, ready, activity.unacknowledged, consumers, acknowledged))
     rows.sort(key=lambda row: not any(row[2:]))  # those in use first
     heads = ["Queue", "Type", "Ready", "Unacked", "Consumers", f"Acked in {period}"]
-    say(text_table(rows, heads, align=_align(2, 4)) if rows else "There are no queues.")
+    say(text_table(rows, heads, left=2) if rows else "There are no queues.")
     busy = [
         (
             worker.worker,
@@ -92,9 +92,9 @@ def _print_tables(
         for worker in workers
     ]
     heads = ["Worker", "Queue", "Delivered", "Acknowledged", "Unacked", "Prefetch"]
-    say("\n" + (text_table(busy, heads, align=_align(2, 4)) if busy else "There are no consumers."))
+    say("\n" + (text_table(busy, heads, left=2) if busy else "There are no consumers."))
     heads = ["Broker totals", "Since startup", f"Last {period}"]
-    say("\n" + text_table([_counted(name, before, now) for name in COUNTERS], heads, align=_align(1, 2)))
+    say("\n" + text_table([_counted(name, before, now) for name in COUNTERS], heads, left=1))
 
 
 def _print_alerts(tracker: AlertTracker, *, has_findings: bool) -> bool:
@@ -180,8 +180,3 @@ def _counted(name: str, before: Snapshot, now: Snapshot) -> tuple[str, object, o
         if name in now.not_counted
         else (title, value, value - getattr(before, name))
     )
-
-
-def _align(left: int, right: int) -> list[str]:
-    """Return the alignment of columns of text, and of columns of numbers."""
-    return ["left"] * left + ["right"] * right

@@ -3,13 +3,14 @@
 docs/own-system/judge.md describes the formats.
 """
 
-import html
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 from xml.etree import ElementTree
 
+from labkit.base.markup import fragment, render
 from labkit.base.words import listed, plain, plural
+from labkit.results.table_text import html_table
 from labkit.tools.judge.verdicts import Verdict
 
 _COLORS = dict.fromkeys(Verdict, "#8A8A8A") | {
@@ -130,15 +131,19 @@ class Judgement:
         return "\n".join([*lines, self.sentence])
 
     def _repr_html_(self) -> str:
-        cell = '<td style="text-align:left; vertical-align:top; padding:.35em .8em; white-space:normal">'
-        rows = ""
-        for finding in self.findings:
-            color, sign = _COLORS[finding.verdict], finding.verdict.value
-            what, do = html.escape(finding.sentence), html.escape(f"→ {finding.do}" if finding.do else "")
-            counts = f'<div style="opacity:.75; font-size:.9em">{html.escape(finding.counts)}</div>'
-            rows += f'<tr>{cell}<b style="color:{color}; font-size:1.3em">{sign}</b>{cell}<b>'
-            rows += f"{html.escape(finding.trial)}</b>{cell}{what}<div>{do}</div>{counts}"
-        return f'<table style="font-size:1.1em; max-width:60em">{rows}</table><b>{html.escape(self.sentence)}</b>'
+        cells = (
+            '<b style="color:{{ color }}; font-size:1.3em">{{ finding.verdict.value }}</b>',
+            "<b>{{ finding.trial }}</b>",
+            "{{ finding.sentence }}{% if finding.do %}<div>→ {{ finding.do }}</div>{% endif %}"
+            '<div style="opacity:.75; font-size:.9em">{{ finding.counts }}</div>',
+        )
+        rows = [
+            [fragment(cell, finding=finding, color=_COLORS[finding.verdict]) for cell in cells]
+            for finding in self.findings
+        ]
+        cell_css = "text-align:left; vertical-align:top; padding:.35em .8em; white-space:normal"
+        table = html_table(rows, css="font-size:1.1em; max-width:60em", cell_css=[cell_css])
+        return render("{{ table }}<b>{{ sentence }}</b>", table=table, sentence=self.sentence)
 
     def as_json(self) -> dict[str, Any]:
         """Return the results as a dictionary for ``json.dumps``.

@@ -1,15 +1,16 @@
 """Plan a workload: how long its tasks wait, for each number of workers and each prefetch."""
 
-import html
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import overload
 
 from labkit.base import checks
+from labkit.base.markup import render
 from labkit.base.user_files import save_files
 from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.scenarios import Focus
 from labkit.errors import UsageError
+from labkit.results.table_text import html_table
 from labkit.tasks.reading.reading_error import Interface
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.tools.plan import report
@@ -81,9 +82,10 @@ class Plan(TriedSettings):
     __repr__ = __str__
 
     def _repr_html_(self) -> str:
-        return report.table(self, "html") + "".join(
-            f"<div>{html.escape(each)}</div>" for each in (self.text, *self.notes)
-        )
+        columns = report.table_columns(self)
+        table = html_table(zip(*columns.values(), strict=True), list(columns), cell_css=["text-align:right"])
+        template = "{{ table }}{% for text in texts %}<div>{{ text }}</div>{% endfor %}"
+        return render(template, table=table, texts=[self.text, *self.notes])
 
 
 @overload

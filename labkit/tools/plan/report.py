@@ -12,6 +12,7 @@ from labkit.base.words import duration, listed, plural, prefetch_limit
 from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.preparation.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.results.phrases import SIMULATED
+from labkit.results.table_text import text_table
 from labkit.tools.plan.worker_counts import SAFE_TO_HOLD
 lazy from labkit.tasks.reading.reading_error import Interface
 lazy from labkit.tasks.reading.recorded import RecordedWorkload
@@ -285,13 +286,17 @@ def table_text(tried: TriedSettings) -> str:
     return text.getvalue()
 
 
-def table(tried: TriedSettings, form: str = "simple", only: Sequence[Setting] = ()) -> str:
-    """Return the settings as a table; ``form`` is a format of tabulate.
+def table(tried: TriedSettings, only: Sequence[Setting] = ()) -> str:
+    """Return the ``table_columns`` as text."""
+    columns = table_columns(tried, only)
+    return text_table(zip(*columns.values(), strict=True), list(columns), left=0)
+
+
+def table_columns(tried: TriedSettings, only: Sequence[Setting] = ()) -> dict[str, list[str]]:
+    """Return the cells of each column by its heading, with a row for each setting.
 
     With ``only``, the table has just those settings, and just the columns that bear on the answer.
     """
-    from tabulate import tabulate
-
     wait = "wait" if tried.knows_waits else "added delay"
     settings = only or tried.settings
     target = tried.target if tried.knows_waits else None
@@ -311,4 +316,4 @@ def table(tried: TriedSettings, form: str = "simple", only: Sequence[Setting] = 
         columns["Longest burst"] = [duration(setting.burst_longest or 0) for setting in settings]
     if target:
         columns[target.text] = ["yes" if setting.on_time else "no" for setting in settings]
-    return tabulate(columns, "keys", form, disable_numparse=True, stralign="right")
+    return columns

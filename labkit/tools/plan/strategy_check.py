@@ -1,10 +1,10 @@
 """Check a recommendation on the real broker, by racing the best two strategies on the busiest stretch."""
 
-import html
 import textwrap
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
+from labkit.base.markup import render
 from labkit.base.words import duration, listed, plural
 from labkit.compare.model_check.agreement import Agreement, CheckedMeasure, Outcome, disturbance
 from labkit.compare.model_check.trial_race import JITTER, TrialRace
@@ -127,18 +127,16 @@ class StrategyCheck:
         text = textwrap.fill(self.text, TEXT_WIDTH, break_on_hyphens=False)
         if not self.readings:
             return text
-        return (
-            f"{text_table(self._lines(), HEADS, align=['left', 'left', 'right', 'right', 'right'])}\n\n{text}"
-        )
+        return f"{text_table(self._lines(), HEADS, left=2)}\n\n{text}"
 
     __repr__ = __str__
 
     def _repr_html_(self) -> str:
-        cells = [[html.escape(text) for text in line] for line in self._lines()]
+        cells = self._lines()
         left = "padding:.2em .6em; text-align:left"
         css = (left, left, "padding:.2em .6em; text-align:right")
         table = html_table(cells, HEADS, css="font-size:1em", cell_css=css) if cells else ""
-        return f"{table}<p>{html.escape(self.text)}</p>"
+        return render("{{ table }}<p>{{ text }}</p>", table=table, text=self.text)
 
 
 def _conclusion(agreement: Agreement) -> Iterator[str]:

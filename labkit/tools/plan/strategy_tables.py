@@ -1,7 +1,6 @@
 """Lay out a plan of strategies: as tables for a terminal or a notebook, and as rows for CSV and JSON."""
 
 import csv
-import html
 import io
 import textwrap
 from collections import defaultdict
@@ -9,6 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from labkit.base.file_owners import FileKind
+from labkit.base.markup import fragment, render
 from labkit.base.words import called, csv_text, duration
 from labkit.results.phrases import one_line
 from labkit.results.ranking.focus import class_of, key_of
@@ -131,7 +131,7 @@ def as_text(all_tables: Sequence[Table], paragraphs: Paragraphs, best: StrategyO
         wrapped = [
             [textwrap.fill(name, NAME_WIDTH, break_on_hyphens=False), *cells] for name, *cells in lines
         ]
-        table = text_table(wrapped, heads, align=["left", *["right"] * (len(heads) - 1)])
+        table = text_table(wrapped, heads, left=1)
         parts.append(f"{caption}:\n{table}")
     for heading, text in paragraphs:
         parts.append(textwrap.fill(f"{heading}: {text}", TEXT_WIDTH, break_on_hyphens=False))
@@ -141,21 +141,27 @@ def as_text(all_tables: Sequence[Table], paragraphs: Paragraphs, best: StrategyO
 
 def as_html(all_tables: Sequence[Table], paragraphs: Paragraphs, best: StrategyOption) -> str:
     """Return the same for a notebook, with the recommendation first."""
-    code = best.strategy.pika_code()
     # Names and headings may wrap, so that the last column stays in view. The numbers keep their units.
     cell = "padding:.2em .5em; white-space:normal; text-align:"
-    parts = [f"<p><b>{heading}:</b> {html.escape(text)}</p>" for heading, text in paragraphs]
-    markup = []
+    tables = []
     for caption, heads, lines in all_tables:
-        cells = [[html.escape(name), *map(_unbroken, texts)] for name, *texts in lines]
+        cells = [[name, *map(_unbroken, texts)] for name, *texts in lines]
         table = html_table(cells, heads, css="font-size:1em", cell_css=(f"{cell}left", f"{cell}right"))
-        markup.append(f'<p style="margin:.8em 0 0"><b>{html.escape(caption)}</b></p>{table}')
-    listing = f"<p><b>{html.escape(best.name)} in pika</b></p><pre>{html.escape(code)}</pre>"
-    return f'<div style="overflow-x:auto">{"".join([*parts[:3], *markup, *parts[3:], listing])}</div>'
+        tables.append((caption, table))
+    return render(
+        """<div style="overflow-x:auto">
+        {% for heading, text in paragraphs[:3] %}<p><b>{{ heading }}:</b> {{ text }}</p>{% endfor %}
+        {% for caption, table in tables %}<p style="margin:.8em 0 0"><b>{{ caption }}</b></p>{{ table }}{% endfor %}
+        {% for heading, text in paragraphs[3:] %}<p><b>{{ heading }}:</b> {{ text }}</p>{% endfor %}
+        <p><b>{{ best.name }} in pika</b></p><pre>{{ best.strategy.pika_code() }}</pre></div>""",
+        paragraphs=paragraphs,
+        tables=tables,
+        best=best,
+    )
 
 
 def _unbroken(text: str) -> str:
-    return f'<span style="white-space:nowrap">{html.escape(text)}</span>'
+    return fragment('<span style="white-space:nowrap">{{ text }}</span>', text=text)
 
 
 def rows(plan: Findings) -> list[Row]:

@@ -83,7 +83,7 @@ def _strategy_table(plan: Findings, options: Sequence[StrategyOption]) -> str:
         columns["Workers for the target"] = [fewest_text(option) for option in options]
     heads = [textwrap.fill(heading, HEADING_WIDTH) for heading in columns]
     lines = zip(*columns.values(), strict=True)
-    table = text_table(lines, heads, align=["left", *["right"] * (len(heads) - 1)])
+    table = text_table(lines, heads, left=1)
     if len(options) == len(plan.options):
         return table
     return f"The best {len(options)} of {len(plan.options)} strategies:\n{table}"

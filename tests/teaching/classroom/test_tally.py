@@ -234,7 +234,7 @@ def test_the_answers_to_a_table_are_counted_cell_by_cell(page, monkeypatch):
         page.tally.add(kind, {"who": learner, "question": text, **facts})
 
     def numbers():
-        return re.findall(r"<td[^>]*>([^<]*)</td>", page.state()["html"])
+        return re.findall(r"<td>(?:<span[^>]*>)?([^<]*)", page.state()["html"])
 
     monkeypatch.setattr(votes, "send", forward)
     monkeypatch.setattr("labkit.lesson.predictions.answers", GivenAnswers())

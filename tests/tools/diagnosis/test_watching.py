@@ -296,18 +296,19 @@ def test_an_interrupted_notebook_cell_keeps_the_report_and_replaces_the_live_cha
 def test_the_live_table_fits_the_terminal_and_is_redrawn_in_place(monkeypatch, capsys, columns, lines):
     monkeypatch.setenv("COLUMNS", str(columns))
     monkeypatch.setenv("LINES", str(lines))
+    monkeypatch.setenv("TERM", "xterm")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     with fake_api([f"worker-{number}" for number in range(50)]) as server, management_api(server.url) as api:
         sampler = QueueSampler(api, "jobs")
         sampler.sample()
     screen = LoadsScreen(sampler)
     screen.update()
-    drawn = capsys.readouterr().out.split("\x1b[K\n")[:-1]
+    drawn = capsys.readouterr().out.rpartition("\x1b[?25h")[2].splitlines()  # after the cursor is shown
     screen.update()
     assert 3 < len(drawn) < lines
     assert max(map(len, drawn)) < columns
     assert any("[?]" in line for line in drawn) or lines < 24
-    assert capsys.readouterr().out.startswith(f"\x1b[{len(drawn)}F")
+    assert capsys.readouterr().out.count("\x1b[1A") == len(drawn)  # one line up
 
 
 @pytest.mark.parametrize("width", [30, 45, 79, 120])

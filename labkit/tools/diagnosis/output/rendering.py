@@ -1,9 +1,9 @@
 """Turn the blocks of a report into lines of text, or into HTML."""
 
-import html
 import textwrap
 from collections.abc import Iterable
 
+from labkit.base.markup import fragment, render
 from labkit.base.words import called, plain
 from labkit.results.table_text import html_table
 from labkit.tools.diagnosis.output.summary import Block, Heading, Table
@@ -12,8 +12,19 @@ from labkit.tools.diagnosis.symptoms.findings import QueueFinding
 MIN_NAME_LENGTH = 12  # characters
 INDENT = " " * 5
 COLUMN_GAP = 2  # spaces, or one if the table is too wide
-WARNING_COLOR = "#d55e00"
-UNSURE_COLOR = "#888"
+_FINDING_HTML = """\
+{% if finding.is_over %}
+<p style="opacity:.8">{{ finding.sentence }}</p>
+{% else %}
+<div style="border-left:4px solid {{ '#d55e00' if finding.warning else '#888' }}; padding-left:.8em; margin:1em 0">
+<b>{{ "Warning" if finding.warning else "Inconclusive" }}: {{ finding.sentence }}</b><br>
+{{ finding.evidence }} {{ causes_heading }}
+<ol style="margin:.3em 0">
+{% for cause in finding.causes %}
+<li>{{ cause.summary }}<br><i>Check:</i> {{ cause.check }}<br><i>Fix:</i> {{ cause.fix }}</li>
+{% endfor %}
+</ol><i>Lesson:</i> {{ lesson }}</div>
+{% endif %}"""
 
 
 def lesson(finding: QueueFinding) -> str:
@@ -79,20 +90,22 @@ def wrapped(text: str, width: int, prefix: str = "") -> list[str]:
 
 def markup(blocks: Iterable[Block]) -> str:
     """Return the blocks as HTML."""
-    parts = []
-    for block in blocks:
-        if isinstance(block, Heading):
-            parts.append(f"<h2>{html.escape(block.text)}</h2>")
-        elif isinstance(block, Table):
-            cells = [[html.escape(cell) for cell in row] for row in block.rows]
-            styles = ("text-align:left", "text-align:right")
-            parts.append(html_table(cells, block.heads, css="margin-left:0; font-size:14px", cell_css=styles))
-        elif isinstance(block, QueueFinding):
-            parts.append(_finding_markup(block))
-        else:
-            parts.append(f"<p>{html.escape(block)}</p>")
     # JupyterLab would typeset the text between two dollar signs as a formula.
-    return f'<div class="mathjax_ignore tex2jax_ignore" style="max-width:60em">{"".join(parts)}</div>'
+    template = '<div class="mathjax_ignore tex2jax_ignore" style="max-width:60em">{{ parts | join }}</div>'
+    return render(template, parts=map(_block_markup, blocks))
+
+
+def _block_markup(block: Block) -> str:
+    if isinstance(block, Heading):
+        return fragment("<h2>{{ text }}</h2>", text=block.text)
+    if isinstance(block, Table):
+        styles = ("text-align:left", "text-align:right")
+        return html_table(block.rows, block.heads, css="margin-left:0; font-size:14px", cell_css=styles)
+    if isinstance(block, QueueFinding):
+        return fragment(
+            _FINDING_HTML, finding=block, causes_heading=_causes_heading(block), lesson=lesson(block)
+        )
+    return fragment("<p>{{ text }}</p>", text=block)
 
 
 def _causes_heading(finding: QueueFinding) -> str:
@@ -111,20 +124,3 @@ def _finding_lines(finding: QueueFinding, width: int, *, brief: bool) -> list[st
         lines += wrapped(f"Check: {cause.check}", width, f"{INDENT}   ")
         lines += wrapped(f"Fix: {cause.fix}", width, f"{INDENT}   ")
     return lines + wrapped(f"Lesson: {lesson(finding)}", width, INDENT)
-
-
-def _finding_markup(finding: QueueFinding) -> str:
-    if finding.is_over:
-        return f'<p style="opacity:.8">{html.escape(finding.sentence)}</p>'
-    label = "Warning" if finding.warning else "Inconclusive"
-    color = WARNING_COLOR if finding.warning else UNSURE_COLOR
-    causes = "".join(
-        f"<li>{html.escape(cause.summary)}<br><i>Check:</i> {html.escape(cause.check)}"
-        f"<br><i>Fix:</i> {html.escape(cause.fix)}</li>"
-        for cause in finding.causes
-    )
-    return (
-        f'<div style="border-left:4px solid {color}; padding-left:.8em; margin:1em 0">'
-        f"<b>{label}: {html.escape(finding.sentence)}</b><br>{html.escape(finding.evidence)} {_causes_heading(finding)}"
-        f'<ol style="margin:.3em 0">{causes}</ol><i>Lesson:</i> {lesson(finding)}</div>'
-    )

@@ -4,11 +4,11 @@ docs/own-system/loads.md describes the fields and the files.
 """
 
 import base64
-import html
 import importlib.util
 import json
 from dataclasses import asdict
 
+from labkit.base.markup import fragment, render
 from labkit.tools.diagnosis.measuring.balance import MessageBalance
 from labkit.tools.diagnosis.output import rendering, summary
 from labkit.tools.diagnosis.queue_watch import QueueWatch
@@ -24,13 +24,16 @@ NO_CHARTS = (
 )
 PAGE = """<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-<title>{title}</title><style>
-body {{ font: 16px/1.45 system-ui, sans-serif; color: #222; background: #fff; max-width: 60em; margin: 1.5em auto;
-  padding: 0 1em; overflow-wrap: anywhere }}
-h1 {{ font-size: 1.5em; margin-bottom: 0 }} h2 {{ font-size: 1.2em; margin-top: 1.5em }} img {{ max-width: 100% }}
-table {{ border-collapse: collapse; margin: 1em 0 }} th, td {{ padding: .15em .7em; border-bottom: 1px solid #ddd }}
-</style></head><body><main><h1>{title}</h1>{body}</main></body></html>
+<title>{{ title }}</title><style>
+body { font: 16px/1.45 system-ui, sans-serif; color: #222; background: #fff; max-width: 60em; margin: 1.5em auto;
+  padding: 0 1em; overflow-wrap: anywhere }
+h1 { font-size: 1.5em; margin-bottom: 0 } h2 { font-size: 1.2em; margin-top: 1.5em } img { max-width: 100% }
+table { border-collapse: collapse; margin: 1em 0 } th, td { padding: .15em .7em; border-bottom: 1px solid #ddd }
+</style></head><body><main><h1>{{ title }}</h1>
+{{ pictures[:1] | join }}{{ report | safe }}{{ pictures[1:] | join }}</main></body></html>
 """
+PICTURE = """<p><img src="{{ source }}" alt="{{ chart.title }}. {{ chart.sentence }}"></p>
+<details><summary>Chart description</summary>{{ chart.sentence }}</details>"""
 
 
 def can_draw() -> bool:
@@ -68,18 +71,13 @@ def report_contents(sampler: QueueSampler) -> dict[str, bytes]:
         contents = {name: to_bytes(charts[0], name.rpartition(".")[2]) for name in CHART_FILES}
         for chart in charts:
             source = f"data:image/png;base64,{base64.b64encode(chart.png()).decode()}"
-            words = html.escape(f"{chart.title}. {chart.sentence}")
-            description = (
-                f"<details><summary>Chart description</summary>{html.escape(chart.sentence)}</details>"
-            )
-            pictures.append(f'<p><img src="{source}" alt="{words}"></p>{description}')
+            pictures.append(fragment(PICTURE, source=source, chart=chart))
     title = f"Queue {summary.label(sampler.watch, sampler)}" if sampler.reader.is_single else "Queue report"
     started = f"{sampler.started:%Y-%m-%d %H:%M:%S} UTC, RabbitMQ {sampler.reader.access.overview.rabbitmq_version}."
     blocks = [*summary.blocks(sampler), f"{started} {summary.introduction(sampler)}"]
     if not can_draw():
         blocks.append(NO_CHARTS)
-    body = "".join([*pictures[:1], rendering.markup(blocks), *pictures[1:]])
-    page = PAGE.format(title=html.escape(title), body=body)
+    page = render(PAGE, title=title, pictures=pictures, report=rendering.markup(blocks))
     contents[REPORT_FILE] = page.encode("utf-8", "replace")
     return contents
 

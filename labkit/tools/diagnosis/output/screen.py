@@ -2,12 +2,11 @@
 
 import math
 import shutil
-import sys
 from collections import Counter
 from dataclasses import replace
 
-from labkit.base.log import ignoring
-from labkit.base.progress import CLEAR, LINE_END, UP, say, say_if_possible
+from labkit.base.live_screen import LiveScreen
+from labkit.base.progress import say, say_if_possible
 from labkit.tools.diagnosis.output import rendering, summary
 from labkit.tools.diagnosis.output.sparklines import with_sparklines
 from labkit.tools.diagnosis.sampler import QueueSampler
@@ -26,8 +25,7 @@ class LoadsScreen:
 
     def __init__(self, sampler: QueueSampler) -> None:
         self._sampler = sampler
-        self._redraws = sys.stdout.isatty()
-        self._drawn = 0  # lines
+        self._screen = LiveScreen()
         self._announced: set[tuple[str, str, bool]] = set()  # each finding's queue, problem and severity
         self._counts: Counter[tuple[str, bool]] = Counter()  # of those, by problem and severity
         self._status_time = -STATUS_INTERVAL
@@ -39,7 +37,7 @@ class LoadsScreen:
 
     def update(self) -> None:
         """Show the latest sample."""
-        if self._redraws:
+        if self._screen.is_interactive:
             self._redraw()
         else:
             self._print_news()
@@ -48,23 +46,19 @@ class LoadsScreen:
         """Print the full report in place of the live table, unless the terminal has been closed."""
         if not self._sampler.samples:
             return
-        with ignoring(OSError, ValueError):
-            sys.stdout.write(UP.format(self._drawn) + CLEAR if self._drawn else "\n")
+        self._screen.erase()
+        if not self._screen.is_interactive:
+            say_if_possible("")
         say_if_possible("\n".join(self._lines(summary.MAX_ROWS, seconds=math.inf)))
 
     def _redraw(self) -> None:
-        # The cursor can't return to a line that has wrapped or scrolled off the screen.
-        columns, height = shutil.get_terminal_size()
+        height = shutil.get_terminal_size().lines
         lines = self._lines(summary.MAX_ROWS)
         if len(lines) >= height:
             lines = self._lines(summary.MAX_ROWS, brief=True)
         if len(lines) >= height:
             lines = self._lines(max(MIN_ROWS, summary.MAX_ROWS - (len(lines) - height) - 2), brief=True)
-        lines = [line[: columns - 1] for line in lines[: max(1, height - 1)]]
-        up = UP.format(self._drawn) if self._drawn else ""
-        sys.stdout.write(up + "".join(line + LINE_END for line in lines) + CLEAR)
-        sys.stdout.flush()
-        self._drawn = len(lines)
+        self._screen.draw(lines)
 
     def _print_news(self) -> None:
         sampler = self._sampler
