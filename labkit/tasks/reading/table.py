@@ -1,15 +1,14 @@
 """Open a file, a DataFrame or a list of records as a table."""
 
-import bz2
 import codecs
 import contextlib
 import csv
-import gzip
 import io
 import itertools
 import json
 import lzma
 import re
+import tarfile
 import zipfile
 import zlib
 from collections import Counter
@@ -19,6 +18,7 @@ from pathlib import Path
 from typing import IO, Any
 
 import pandas as pd
+from pandas.io.common import get_handle
 from python_calamine import CalamineError, CalamineWorkbook, SheetTypeEnum
 
 from labkit.base import checks
@@ -30,9 +30,10 @@ from labkit.tasks.reading.decimal_commas import NUMBER_WITH_COMMA, is_one_column
 from labkit.tasks.reading.values import EMPTY, VALUE
 from labkit.tasks.task import MAX_COUNT
 
-OPENERS: dict[str, Callable[..., Any]] = {".gz": gzip.open, ".bz2": bz2.open, ".xz": lzma.open}
 SHEETS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
-UNREADABLE = (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, zipfile.BadZipFile, RecursionError)
+# pandas raises ImportError for a format whose package isn't installed, such as .zst.
+COMPRESSION_ERRORS = (zlib.error, lzma.LZMAError, zipfile.BadZipFile, tarfile.TarError, ImportError)
+UNREADABLE = (OSError, EOFError, ValueError, RecursionError, *COMPRESSION_ERRORS)
 SAMPLE_BYTES, SAMPLE_ROWS = 256 * 1024, 60  # from which encoding, separator, header and columns are inferred
 # As opposed to a line of a log, such as "[2026-11-02 09:00:03] …" or "[INFO] …".
 JSON_START = re.compile(r'\{|\[\s*(?:[\[\]{"]|(?:-?[\d.]+(?:[eE][+-]?\d+)?|null)\s*(?:,|\]\s*$)|$)')
@@ -104,14 +105,8 @@ def _without_later_log_lines(text: str) -> str:
 def opened(path: Path) -> Iterator[IO[bytes]]:
     """Open a file, also a compressed one. UsageError if that, or what is done with it, fails."""
     try:
-        with contextlib.ExitStack() as stack:
-            if path.suffix.lower() == ".zip":
-                archive = stack.enter_context(zipfile.ZipFile(path))
-                if len(names := archive.namelist()) != 1:
-                    raise ValueError(f"it contains {len(names)} files instead of exactly one")
-                yield stack.enter_context(archive.open(names[0]))
-            else:
-                yield stack.enter_context(OPENERS.get(path.suffix.lower(), open)(path, "rb"))
+        with get_handle(path, "rb", compression="infer", is_text=False) as handles:
+            yield handles.handle
     except UsageError:
         raise
     except UNREADABLE as error:
