@@ -2,7 +2,7 @@
 
 import functools
 
-lazy from jinja2 import StrictUndefined, Template
+lazy from jinja2 import Environment, StrictUndefined, Template
 lazy from markupsafe import Markup
 
 
@@ -18,4 +18,7 @@ def fragment(template: str, /, **values: object) -> Markup:
 
 @functools.cache
 def _compiled(source: str) -> Template:
-    return Template(source, autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
+    environment = Environment(
+        autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True
+    )
+    return environment.from_string(source)

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import IO, Any
 
 import pandas as pd
-from pandas.io.common import get_handle
+from pandas.io.common import get_handle  # type: ignore[import-not-found]  # pandas-stubs leaves it out
 from python_calamine import CalamineError, CalamineWorkbook, SheetTypeEnum
 
 from labkit.base import checks
