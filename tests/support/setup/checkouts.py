@@ -14,10 +14,7 @@ def small_checkout(folder, *, uv=True):
     if uv and python_packages.UV.exists():
         shutil.copytree(python_packages.UV, folder / ".labkit" / "uv")
     shutil.copytree(ROOT / "labkit", folder / "labkit", ignore=shutil.ignore_patterns("__pycache__"))
-    pin = next(
-        line for line in (ROOT / "requirements.txt").read_text().splitlines() if line.startswith("tabulate")
-    )
-    (folder / "requirements.txt").write_text(f"# one package\n{pin}  # small\n")
+    (folder / "requirements.txt").write_text("# one package\ntabulate==0.10.0  # small\n")
     return folder
 
 
