@@ -213,7 +213,7 @@ def test_the_saved_report_has_the_findings_the_balance_and_the_charts_in_one_fil
     assert [source[:22] for source in re.findall('(?:src|href)="(.*?)"', page)] == [
         "data:image/png;base64,"
     ] * 3
-    assert re.search("</h1><p><img [^>]*></p><details>", page)
+    assert re.search(r"</h1>\s*<p><img [^>]*></p>\s*<details>", page)
     assert re.findall(r'alt="(\S+): (\w+)', page)[-1] == ("fleet.7", "No")
     with (tmp_path / "samples.csv").open(encoding="utf-8", newline="") as file:
         assert len({row["queue"] for row in csv.DictReader(file)}) == 50
