@@ -17,11 +17,12 @@ from support.runner.run_settings import KEEP_BROKERS, SHARE_BROKER
 pytest_plugins = [
     "support.runner.durations",
     "support.runner.parallel",
+    "support.runner.reserve",
     "support.runner.selection",
     "support.runner.threads",
     "support.runner.undecided",
 ]
-pytest.register_assert_rewrite("support.notebooks.core_load_charts")
+pytest.register_assert_rewrite("support.notebooks.core_load_charts", "support.runner.reserve")
 
 ROOT = Path(__file__).resolve().parents[1]
 gc.set_threshold(50_000)  # objects between two collections; with Python's 700 these take a tenth of the time
@@ -44,6 +45,7 @@ if process:  # of a parallel run: each has a broker of its own, which ``labkit t
     for name in ("LABKIT_AMQP_PORT", "LABKIT_MANAGEMENT_PORT", "LABKIT_PROMETHEUS_PORT"):
         os.environ.pop(name, None)  # only one broker can have it
 
+from support.runner.reserve import is_reserve  # noqa: E402
 from support.runner.tripwire import Tripwire  # noqa: E402
 
 import labkit.setup.fast_jupyter  # noqa: E402, F401 (before Jupyter's packages)
@@ -197,7 +199,7 @@ def mypy():
 
 
 @pytest.fixture(scope="session")
-def broker():
+def broker(request):
     """The broker that this checkout uses, running; stopped at the end unless it ran before.
 
     That of a process of a parallel run is its own, and is thrown away.
@@ -209,7 +211,7 @@ def broker():
     except LabError as error:
         missing_broker(error)
     yield found
-    if process and keeps_broker:
+    if process and keeps_broker and not is_reserve(request.config, process):
         return
     if process and found.can_restart:
         found.delete()

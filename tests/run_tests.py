@@ -5,6 +5,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import NamedTuple
 
 from support.runner import several_brokers
 from support.runner.needs import BROKER, BROWSER
@@ -19,7 +20,7 @@ from labkit.setup import provide_rabbitmq, system_packages
 
 ROOT = Path(__file__).resolve().parents[1]
 PROCESSES_PER_CORE = 2
-MOST_PROCESSES = 6  # at the same time: each has a broker, and often kernels and a browser
+MOST_PROCESSES = 6  # to begin with: each has a broker, and often kernels and a browser
 OF_KERNELS = (
     "ipykernel.kernelapp, ipykernel.debugger, anywidget, pandas, labkit.setup.fast_jupyter, jupyterlab.labapp"
 )
@@ -28,6 +29,17 @@ Those were the quick tests. To run more:
   python3 -m labkit test --unit         the linters and the fast tests that need no broker
   python3 -m labkit test --all          everything (about 50 minutes on two cores)
   python3 -m labkit test tests/ledger   one folder, file or test (accepts any pytest argument)"""
+
+
+class Reserve(NamedTuple):
+    """Additional processes, which join while the tests would need at most this percentage of the processors."""
+
+    processes: int
+    max_demand: int
+
+
+REAL_TIME = Reserve(processes=3, max_demand=65)
+OTHERS = Reserve(processes=1, max_demand=120)  # with less than 100%, the processors would often be idle
 
 
 def run(args):
@@ -119,8 +131,8 @@ def _run_quick(wanted, parallel):
 def _run_all(wanted, parallel):
     """Run the tests that depend on real time, with processor time to spare, and then all the others."""
     wanted = ["--durations=25", *wanted]
-    real_time = [*_in_processes(parallel), *wanted, "-m", "realtime", *files_marked("realtime")]
-    others = [*_in_processes(parallel), *wanted, "-m", "not realtime"]
+    real_time = [*_in_processes(parallel, REAL_TIME), *wanted, "-m", "realtime", *files_marked("realtime")]
+    others = [*_in_processes(parallel, OTHERS), *wanted, "-m", "not realtime"]
     return run_phases(
         {
             "Phase 1 of 2: the notebooks and the other tests that depend on real time": real_time,
@@ -129,10 +141,18 @@ def _run_all(wanted, parallel):
     )
 
 
-def _in_processes(parallel=True):
+def _in_processes(parallel=True, reserve=None):
     """Return pytest's arguments for a parallel run. Many tests spend time waiting, so they share cores."""
     processes = min(PROCESSES_PER_CORE * (os.cpu_count() or 1), MOST_PROCESSES)
-    return [f"--numprocesses={processes}"] if parallel else []
+    if not parallel:
+        return []
+    if reserve is None:
+        return [f"--numprocesses={processes}"]
+    return [
+        f"--numprocesses={processes + reserve.processes}",
+        f"--reserve-after={processes}",
+        f"--max-demand={reserve.max_demand}",
+    ]
 
 
 def files_marked(marker):

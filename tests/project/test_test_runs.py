@@ -14,10 +14,10 @@ import pytest
 from support.commands.terminal import ROOT
 from support.notebooks import kernels
 from support.notebooks.lessons import FOLDER
-from support.runner import durations, needs, parallel, phases, undecided
+from support.runner import durations, needs, parallel, phases, reserve, undecided
 from support.setup import bytecode
 
-from labkit.base.machine_load import TOO_BUSY
+from labkit.base.machine_load import TOO_BUSY, MachineSample
 from labkit.setup import bootstrap, python_packages
 
 CONFTEST = """
@@ -25,7 +25,8 @@ import pathlib, pytest
 pytest.register_assert_rewrite("support")
 from support.runner import durations
 durations.FILE = pathlib.Path("durations.json")
-pytest_plugins = [f"support.runner.{name}" for name in ("durations", "parallel", "selection", "undecided")]
+PLUGINS = ("durations", "parallel", "reserve", "selection", "undecided")
+pytest_plugins = [f"support.runner.{name}" for name in PLUGINS]
 
 def pytest_addoption(parser):
     parser.addoption("--storms")
@@ -88,6 +89,14 @@ def work():
 def test_cheap(): pass
 def test_costly(): work()
 def test_on_a_broker(broker): pass
+"""
+WAITING_TEST = """
+import pathlib, time
+
+def test_{name}():
+    deadline = time.monotonic() + {seconds}
+    while time.monotonic() < deadline and not pathlib.Path("test_c.log").exists():
+        time.sleep(0.05)
 """
 LEAKING_TESTS = """
 import threading, pytest
@@ -185,6 +194,25 @@ def test_long_groups_begin_first_and_tests_that_share_a_fixture_stay_together(su
     (suite / "durations.json").write_text(json.dumps(costs))
     assert phases.run_phases({"": ["-n1", "-v"]}) == 0
     assert "".join(re.findall(r"PASSED \S+::test_(\w)", capfd.readouterr().out)) == "eabdc"
+
+
+@pytest.mark.parametrize(("max_demand", "seconds", "processes"), [(1000, 120, 2), (-1, 0.5, 1)])
+def test_a_process_in_reserve_joins_only_if_there_is_room(suite, max_demand, seconds, processes):
+    for name in "abc":  # the first process holds a and b
+        (suite / f"test_{name}.py").write_text(WAITING_TEST.format(name=name, seconds=seconds))
+    options = ["-n2", "--reserve-after=1", f"--max-demand={max_demand}", "--demand-interval=0.1"]
+    assert phases.run_phases({"": options}) == 0
+    assert attempts(suite) == dict.fromkeys("abc", 1)
+    assert len({log.read_text() for log in suite.glob("*.log")}) == processes
+
+
+def test_the_demand_is_estimated_from_all_processes_so_far(monkeypatch):
+    counters = [(0, 0), (0, 0), (100, 60), (200, 90)]  # the processors' seconds: all, and idle
+    samples = [MachineSample(0, *seconds) for seconds in counters]
+    monkeypatch.setattr(reserve, "MachineSample", Mock(take=Mock(side_effect=samples)))
+    demand = reserve.Demand()
+    estimates = [demand.with_one_more(processes) for processes in (4, 4, 6)]
+    assert estimates == pytest.approx([float("inf"), 50, 77])
 
 
 def test_a_test_sees_its_own_threads_but_not_those_of_earlier_tests(suite):

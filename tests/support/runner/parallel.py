@@ -1,5 +1,6 @@
 """A pytest plugin that shares the tests out among several processes (pytest-xdist), starting with the longest."""
 
+import functools
 import json
 import os
 import shutil
@@ -11,6 +12,7 @@ import psutil
 import pytest
 from xdist.scheduler import LoadScopeScheduling
 
+from support.runner import reserve
 from support.runner.durations import cost_of
 from support.runner.needs import BROKER, needs_of
 
@@ -68,13 +70,39 @@ def pytest_configure_node(node):
 
 
 class GroupScheduling(LoadScopeScheduling):
-    """Gives each process one group at a time."""
+    """Gives each process one group at a time. A process in reserve gets none until there is room for it."""
 
-    _groups = None
+    _reserve = ()
+
+    @functools.cached_property
+    def _groups(self):
+        return json.loads(self.config.stash[GROUPS_FILE].read_text("ascii"))
+
+    def schedule(self):
+        if self.collection is None:
+            nodes = [node for node in self.nodes if reserve.is_reserve(self.config, node.gateway.id)]
+            # With fewer groups than processes, xdist might stop all but those in reserve.
+            if nodes and len(set(self._groups.values())) >= self.numnodes:
+                self._reserve = nodes
+                self._demand = reserve.Demand()
+                reserve.call_regularly(self.config, self._use_reserve)
+        super().schedule()
+
+    def _use_reserve(self):
+        waiting = [node for node in self._reserve if node in self.nodes]
+        if not (waiting and self.workqueue):
+            return
+        running = len(self.nodes) - len(waiting)
+        if self._demand.with_one_more(running) <= self.config.option.max_demand:
+            self._reserve.remove(waiting[0])
+            self._reschedule(waiting[0])
+            self._reschedule(waiting[0])  # it begins a test only when it knows the next one
+
+    def _assign_work_unit(self, node):
+        if node not in self._reserve:
+            super()._assign_work_unit(node)
 
     def _split_scope(self, nodeid):
-        if self._groups is None:
-            self._groups = json.loads(self.config.stash[GROUPS_FILE].read_text("ascii"))
         return self._groups[nodeid]
 
     def _reschedule(self, node):
