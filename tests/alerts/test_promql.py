@@ -1,6 +1,7 @@
 """Prometheus and the lab agree, second by second, on which alerts are pending and which are raised."""
 
 import json
+import os
 import random
 import subprocess
 from dataclasses import replace
@@ -137,9 +138,10 @@ def differences(promtool, folder, rules, case):
     (folder / "rules.yml").write_text(json.dumps(rule_file(rules)))
     suite = {"rule_files": ["rules.yml"], "evaluation_interval": "1s", "tests": [case]}
     (folder / "tests.yml").write_text(json.dumps(suite))
-    result = subprocess.run(
-        [promtool, "test", "rules", "tests.yml"], cwd=folder, capture_output=True, text=True
-    )
+    command = [promtool, "test", "rules", "tests.yml"]
+    # By default, Go's garbage collector takes a third of the time.
+    environment = os.environ | {"GOGC": "800", "GOMAXPROCS": "1"}
+    result = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
     return f"Status {result.returncode}: {result.stdout}{result.stderr}"[:4000] if result.returncode else ""
 
 

@@ -34,6 +34,9 @@ def pytest_addoption(parser):
 @pytest.fixture
 def broker(): pass
 
+@pytest.fixture
+def mypy(): pass
+
 @pytest.fixture(autouse=True)
 def attempt(request, worker_id):
     with open(f"{request.node.name}.log", "a+") as log:
@@ -187,16 +190,17 @@ def test_long_groups_begin_first_and_tests_that_share_a_fixture_stay_together(su
         sharing + "def test_a(server, broker): pass\ndef test_b(server, broker): pass"
     )
     (suite / "test_y.py").write_text("def test_c(): pass\ndef test_d(broker): pass\ndef test_e(broker): pass")
+    (suite / "test_z.py").write_text("def test_f(mypy): pass")
     costs = {
         "test_x.py": {"test_a": [20, 0], "test_b": [40, 0]},
         "test_y.py": {"test_d": [50, 0], "test_e": [70, 0]},
     }
     (suite / "durations.json").write_text(json.dumps(costs))
     assert phases.run_phases({"": ["-n1", "-v"]}) == 0
-    assert "".join(re.findall(r"PASSED \S+::test_(\w)", capfd.readouterr().out)) == "eabdc"
+    assert "".join(re.findall(r"PASSED \S+::test_(\w)", capfd.readouterr().out)) == "eabdfc"
 
 
-@pytest.mark.parametrize(("max_demand", "seconds", "processes"), [(1000, 120, 2), (-1, 0.5, 1)])
+@pytest.mark.parametrize(("max_demand", "seconds", "processes"), [("inf", 120, 2), (-1, 0.5, 1)])
 def test_a_process_in_reserve_joins_only_if_there_is_room(suite, max_demand, seconds, processes):
     for name in "abc":  # the first process holds a and b
         (suite / f"test_{name}.py").write_text(WAITING_TEST.format(name=name, seconds=seconds))

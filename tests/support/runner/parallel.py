@@ -14,9 +14,11 @@ from xdist.scheduler import LoadScopeScheduling
 
 from support.runner import reserve
 from support.runner.durations import cost_of
-from support.runner.needs import BROKER, needs_of
+from support.runner.needs import BROKER, BROWSER, INSTALLATION, MYPY, needs_of
 
 LONG = 15  # seconds from which it's worth giving a broker test to another process than the rest of its file
+# Seconds, for a test that is new or too short to be recorded. mypy is usually recorded with a cache, which CI lacks.
+MIN_SECONDS = {BROKER: 2, BROWSER: 3, INSTALLATION: 3, MYPY: 30}
 MAX_LOAD = 70  # percent of all processors, at which another real-time test may begin
 LOAD_INTERVAL = 0.4  # seconds
 MAX_LOAD_CHECKS = 40  # on a computer that stays busy, the test begins anyway
@@ -42,6 +44,10 @@ def _shares_a_fixture(item):
     return bool(shared - {"shared_lab"})  # which is cheap, and is reset for every test
 
 
+def _expected_seconds(item):
+    return max([cost_of(item).seconds, *(MIN_SECONDS[need] for need in needs_of(item))])
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     if not hasattr(config, "workerinput"):
@@ -49,7 +55,7 @@ def pytest_collection_modifyitems(config, items):
     groups = {item.nodeid: group_of(item) for item in items}
     seconds = Counter()
     for item in items:
-        seconds[groups[item.nodeid]] += cost_of(item).seconds
+        seconds[groups[item.nodeid]] += _expected_seconds(item)
     # At the end of a run, no process should wait for another one that has just begun a long group.
     items.sort(key=lambda item: (not item.get_closest_marker("realtime"), -seconds[groups[item.nodeid]]))
     if config.workerinput["workerid"] == "gw0":
