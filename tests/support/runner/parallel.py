@@ -1,5 +1,6 @@
 """A pytest plugin that shares the tests out among several processes (pytest-xdist), starting with the longest."""
 
+import functools
 import json
 import os
 import shutil
@@ -11,10 +12,13 @@ import psutil
 import pytest
 from xdist.scheduler import LoadScopeScheduling
 
+from support.runner import reserve
 from support.runner.durations import cost_of
-from support.runner.needs import BROKER, needs_of
+from support.runner.needs import BROKER, BROWSER, INSTALLATION, MYPY, needs_of
 
 LONG = 15  # seconds from which it's worth giving a broker test to another process than the rest of its file
+# Seconds, for a test that is new or too short to be recorded. mypy is usually recorded with a cache, which CI lacks.
+MIN_SECONDS = {BROKER: 2, BROWSER: 3, INSTALLATION: 3, MYPY: 30}
 MAX_LOAD = 70  # percent of all processors, at which another real-time test may begin
 LOAD_INTERVAL = 0.4  # seconds
 MAX_LOAD_CHECKS = 40  # on a computer that stays busy, the test begins anyway
@@ -40,6 +44,10 @@ def _shares_a_fixture(item):
     return bool(shared - {"shared_lab"})  # which is cheap, and is reset for every test
 
 
+def _expected_seconds(item):
+    return max([cost_of(item).seconds, *(MIN_SECONDS[need] for need in needs_of(item))])
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     if not hasattr(config, "workerinput"):
@@ -47,7 +55,7 @@ def pytest_collection_modifyitems(config, items):
     groups = {item.nodeid: group_of(item) for item in items}
     seconds = Counter()
     for item in items:
-        seconds[groups[item.nodeid]] += cost_of(item).seconds
+        seconds[groups[item.nodeid]] += _expected_seconds(item)
     # At the end of a run, no process should wait for another one that has just begun a long group.
     items.sort(key=lambda item: (not item.get_closest_marker("realtime"), -seconds[groups[item.nodeid]]))
     if config.workerinput["workerid"] == "gw0":
@@ -68,13 +76,39 @@ def pytest_configure_node(node):
 
 
 class GroupScheduling(LoadScopeScheduling):
-    """Gives each process one group at a time."""
+    """Gives each process one group at a time. A process in reserve gets none until there is room for it."""
 
-    _groups = None
+    _reserve = ()
+
+    @functools.cached_property
+    def _groups(self):
+        return json.loads(self.config.stash[GROUPS_FILE].read_text("ascii"))
+
+    def schedule(self):
+        if self.collection is None:
+            nodes = [node for node in self.nodes if reserve.is_reserve(self.config, node.gateway.id)]
+            # With fewer groups than processes, xdist might stop all but those in reserve.
+            if nodes and len(set(self._groups.values())) >= self.numnodes:
+                self._reserve = nodes
+                self._demand = reserve.Demand()
+                reserve.call_regularly(self.config, self._use_reserve)
+        super().schedule()
+
+    def _use_reserve(self):
+        waiting = [node for node in self._reserve if node in self.nodes]
+        if not (waiting and self.workqueue):
+            return
+        running = len(self.nodes) - len(waiting)
+        if self._demand.with_one_more(running) <= self.config.option.max_demand:
+            self._reserve.remove(waiting[0])
+            self._reschedule(waiting[0])
+            self._reschedule(waiting[0])  # it begins a test only when it knows the next one
+
+    def _assign_work_unit(self, node):
+        if node not in self._reserve:
+            super()._assign_work_unit(node)
 
     def _split_scope(self, nodeid):
-        if self._groups is None:
-            self._groups = json.loads(self.config.stash[GROUPS_FILE].read_text("ascii"))
         return self._groups[nodeid]
 
     def _reschedule(self, node):
