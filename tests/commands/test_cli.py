@@ -90,7 +90,7 @@ def test_the_error_on_an_older_python_names_the_required_version():
     )
     answer = subprocess.run([sys.executable, "-c", pretend], cwd=ROOT, capture_output=True, text=True)
     assert answer.returncode == 1
-    assert answer.stderr.startswith("labkit needs Python 3.10 or later, but this is Python 3.9.")
+    assert answer.stderr.startswith("labkit needs Python 3.15 or later, but this is Python 3.9.")
 
 
 def test_a_relative_home_is_the_same_for_programs_in_other_folders(tmp_path, monkeypatch, capsys):
