@@ -29,7 +29,7 @@ from labkit.base.paths import INSTALLED, ROOT, backup_path, require_trusted_owne
 from labkit.base.progress import say as say
 from labkit.base.typed_commands import join_command
 from labkit.errors import SetupError
-from labkit.setup import consent, python_packages, venv_files
+from labkit.setup import consent, old_python, python_packages, venv_files
 
 STATE = state_path()
 VENV = ROOT / ".venv"
@@ -155,10 +155,14 @@ def installed_by_user(also: Sequence[str] = ()) -> bool:
 
 
 def can_switch_to_users_venv() -> bool:
-    """Return True if the user has made ``.venv`` and installed this checkout there, but is running another Python."""
+    """Return True if the user has made ``.venv`` and installed this checkout there, but is running another Python.
+
+    A ``.venv`` whose Python is too old doesn't count: it would only tell the user to run this Python.
+    """
     if STAMP.exists() or not VENV_PYTHON.exists() or VENV.samefile(sys.prefix):
         return False
-    return any(map(_has_checkout, venv_files.site_folders(VENV)))
+    has_checkout = any(map(_has_checkout, venv_files.site_folders(VENV)))
+    return has_checkout and old_python.is_supported([str(VENV_PYTHON)])
 
 
 def _has_checkout(packages: Path) -> bool:

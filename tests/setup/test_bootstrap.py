@@ -15,7 +15,7 @@ from support.commands.terminal import BARE_PYTHON, ROOT, Program, variables
 from support.setup.checkouts import fake, small_checkout
 from support.waiting import until
 
-from labkit.setup import bootstrap, python_packages
+from labkit.setup import bootstrap, python_packages, venv_files
 
 SET_UP = """import sys
 {before}
@@ -134,6 +134,18 @@ def test_an_environment_that_the_user_has_made_is_kept_under_another_name(venv, 
     assert [path.name for path in kept.iterdir()] == ["own package"]
     assert f".venv wasn't created by the lab. It has been renamed to {kept.name}" in capsys.readouterr().out
     assert bootstrap.reason_to_rebuild() is None
+
+
+@pytest.mark.skipif(os.name == "nt", reason="a shell script stands in for Python")
+@pytest.mark.parametrize("too_old", [False, True])
+def test_the_users_own_venv_is_used_unless_its_python_is_too_old(venv, too_old):
+    packages = venv / "lib" / "python3" / "site-packages"
+    (packages / "labkit-1.dist-info").mkdir(parents=True)
+    (packages / "labkit.py").write_bytes(venv_files.import_code(ROOT))
+    bootstrap.VENV_PYTHON.parent.mkdir()
+    bootstrap.VENV_PYTHON.write_text(f"#!/bin/sh\nexit {too_old:d}")
+    bootstrap.VENV_PYTHON.chmod(0o755)
+    assert bootstrap.can_switch_to_users_venv() is not too_old
 
 
 def test_an_environment_in_a_folder_with_an_umlaut_finds_the_package(venv, monkeypatch):
