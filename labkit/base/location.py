@@ -12,7 +12,4 @@ SERVES = "LABKIT_PYTHON_SERVES"  # has the interpreter of a running lab: its pro
 
 def base_python() -> str:
     """Return the Python that ``.venv`` is made from, also if this process runs in ``.venv``."""
-    base = getattr(sys, "_base_executable", None) or sys.executable
-    if base == sys.executable and sys.prefix != sys.base_prefix:
-        return str(Path(base).resolve())  # Python 3.10 does not set it, but .venv links to it
-    return base
+    return str(sys._base_executable)  # type: ignore[attr-defined]

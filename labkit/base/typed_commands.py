@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from labkit.base.location import INSTALLED, ROOT
+from labkit.base.location import INSTALLED, ROOT, base_python
 
 PROBE_TIMEOUT = 10  # seconds for a Python on the PATH to say which one it is
 
@@ -84,7 +84,7 @@ def _python_command() -> list[str]:
         if prefix and any(_is_same_file(prefix, wanted) for wanted in prefixes):
             return [name, *options]
     if base_works:
-        return [getattr(sys, "_base_executable", sys.executable)]
+        return [base_python()]
     return [sys.executable]
 
 

@@ -17,7 +17,7 @@ class Parser(argparse.ArgumentParser):
     """A parser that works out the lab's command only when it prints help, since that may start another Python."""
 
     def format_usage(self, *args: Any, **kwargs: Any) -> str:
-        """Return the usage line. Python 3.15 passes a formatter, here and to ``format_help``."""
+        """Return the usage line. argparse passes a formatter, here and to ``format_help``."""
         with self._with_typed_command():
             return super().format_usage(*args, **kwargs)
 

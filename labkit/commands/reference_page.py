@@ -95,9 +95,7 @@ def _arguments(parser: argparse.ArgumentParser) -> Iterator[Argument]:
         title = "" if group in (parser._positionals, parser._optionals) else group.title or ""
         for action in group._group_actions:
             if action.help != argparse.SUPPRESS:
-                # Python 3.10 adds this suffix to a BooleanOptionalAction.
-                explanation = (action.help or "").removesuffix(" (default: %(default)s)")
-                yield Argument(_syntax(action), explanation % vars(action), title)
+                yield Argument(_syntax(action), (action.help or "") % vars(action), title)
 
 
 def _syntax(action: argparse.Action) -> str:

@@ -171,7 +171,7 @@ def run_file(path: Path, module_name: str) -> ModuleType:
     dont_write_bytecode = sys.dont_write_bytecode
     sys.dont_write_bytecode = True
     try:
-        exec(compile(source, path, "exec", dont_inherit=True), vars(module))
+        exec(compile(source, path, "exec"), vars(module))
     except (Exception, SystemExit) as error:
         raise file_error(path, error) from error
     finally:

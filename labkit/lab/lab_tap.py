@@ -26,7 +26,7 @@ class LabTap(Tap):
         """The connections that are currently open. The list is empty while the tap is closing."""
         try:
             return self.connections
-        except TimeoutError, futures.TimeoutError, futures.CancelledError, RuntimeError:
+        except TimeoutError, futures.CancelledError, RuntimeError:
             logger.debug("Could not list the tap's connections", exc_info=True)
             return []
 

@@ -92,7 +92,6 @@ class Playground:
         """
         self.start(settings)
         try:
-            # Not with join(): in Python 3.11 it considers the thread ended after an interrupt.
             while self.running:
                 time.sleep(WAIT_INTERVAL)
         except KeyboardInterrupt:

@@ -15,7 +15,7 @@ PORT_VARIABLES = ("AMQP_PORT", "RABBITMQ_PORT")
 VHOST_VARIABLES = ("AMQP_VHOST", "RABBITMQ_VHOST")
 # With these, a Python program's lines arrive as they are printed, and in the encoding that ``Program`` expects.
 OUTPUT_VARIABLES = {"PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"}
-# Jupyter's kernel sets the first two. They put color codes into the tracebacks of Python 3.13+, which the lab reads.
+# Jupyter's kernel sets the first two. They put color codes into Python's tracebacks, which the lab reads.
 COLOR_VARIABLES = ("FORCE_COLOR", "CLICOLOR_FORCE", "PYTHON_COLORS")
 # Programs in copies of earlier lessons use it, and these lessons read what the programs print.
 NO_WARNING = "ignore:BlockingConnection is deprecated:DeprecationWarning"

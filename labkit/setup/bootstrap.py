@@ -21,6 +21,7 @@ import sys
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
+lazy import tomllib
 
 from labkit.base import file_lock, run_command
 from labkit.base.location import SERVES, base_python
@@ -60,11 +61,9 @@ def unsupported_packages() -> list[str]:
 
 
 def _supported_ranges() -> list[str]:
-    """Return the dependencies in pyproject.toml, or an empty list if it's missing. Python 3.10 has no tomllib."""
-    with ignoring(FileNotFoundError):
-        project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
-        if dependencies := re.search(r"^dependencies = \[(.*?)^\]", project, re.MULTILINE | re.DOTALL):
-            return re.findall(r'^ +"(.+?)"', dependencies[1], re.MULTILINE)
+    """Return the dependencies in pyproject.toml, or an empty list if it's missing."""
+    with ignoring(FileNotFoundError), (ROOT / "pyproject.toml").open("rb") as file:
+        return list(tomllib.load(file)["project"]["dependencies"])
     return []
 
 
@@ -189,7 +188,6 @@ def _activate_venv() -> None:
     # conda's Python 3.15 adds a second folder of packages, which the site module doesn't list.
     own_packages |= {folder for folder in sys.path if Path(folder).name == "site-packages"}
     sys.path[:] = [folder for folder in sys.path if not any(map(Path(folder).is_relative_to, own_packages))]
-    sys._base_executable = base_python()  # type: ignore[attr-defined]
     sys.executable = str(VENV_PYTHON)
     sys.prefix = str(VENV)
     sys.exec_prefix = str(VENV)
@@ -296,7 +294,7 @@ def prepare(files: Sequence[str]) -> bool:
 
 def _make_venv(why: str) -> None:
     """Make an empty ``.venv``. The old one is deleted, or renamed if it is the user's."""
-    python = base_python()  # before .venv is deleted: Python 3.10 finds it by a link in there
+    python = base_python()
     if not STAMP.exists() and os.path.lexists(VENV):
         VENV.rename(kept := backup_path(VENV))
         say(f"{why} It has been renamed to {kept.name}, and the lab will create a new one.")
@@ -323,7 +321,7 @@ def _make_venv(why: str) -> None:
         reason = (done.stdout.splitlines() or ["Python printed nothing"])[-1]
         raise SetupError(
             f"The virtual environment couldn't be created: {reason}",
-            do="Fix that problem, or try again with a different Python (3.10 or later).",
+            do="Fix that problem, or try again with a different Python (3.15 or later).",
         )
 
 

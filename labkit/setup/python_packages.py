@@ -1,6 +1,6 @@
 """Install Python packages with uv, in seconds. uv is downloaded into the state folder. Standard library only.
 
-Every required package has a wheel for Python 3.10 and 3.15 on Linux (x86-64 and Arm, glibc 2.28 or later), Intel and
+Every required package has a wheel for Python 3.15 on Linux (x86-64 and Arm, glibc 2.28 or later), Intel and
 Apple silicon Macs, and Windows x64. This was checked by resolving the requirements with uv, not by installing them.
 """
 
@@ -187,7 +187,7 @@ def _wheel_of_pip() -> Path:
     if debian.can_unpack():
         for wheel in sorted(debian.pip_wheels().glob("pip-*.whl")):
             return wheel
-    raise SetupError("This Python doesn't have pip.", do="Install Python 3.10 or later, including pip.")
+    raise SetupError("This Python doesn't have pip.", do="Install Python 3.15 or later, including pip.")
 
 
 def _bundled_pip() -> Path | None:

@@ -24,8 +24,7 @@ def write(venv: Path, checkout: Path) -> None:
 
     It also gets the ``labkit`` command. Only missing and outdated files are written. Raises OSError if that fails.
     """
-    # Type checkers need the checkout on the path. It's escaped because Python before 3.13 reads .pth files in the
-    # system's encoding.
+    # Type checkers need the checkout on the path. It's escaped because a folder's name may not be valid UTF-8.
     startup_code = f"import sys; sys.path.append({ascii(str(checkout))})\n{HOOK_CALL}"
     for site in site_folders(venv):
         write_if_changed(site / IMPORT_FILE, import_code(checkout))

@@ -61,7 +61,7 @@ def install() -> None:
 
 
 def _explain_crash() -> None:
-    if "Login was refused" in repr(getattr(sys, "last_value", None)):
+    if "Login was refused" in repr(getattr(sys, "last_exc", None)):
         import subprocess
 
         subprocess.run(

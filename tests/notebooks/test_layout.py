@@ -257,7 +257,7 @@ def test_a_section_needs_no_other_one_and_leaves_the_set_up_as_it_is(path):
 
 
 class AsGenerators(ast.NodeTransformer):
-    """Keeps the variables of comprehensions local: since Python 3.12, symtable lists them in the outer scope."""
+    """Keeps the variables of comprehensions local: symtable lists them in the outer scope."""
 
     def visit_ListComp(self, node):
         self.generic_visit(node)

@@ -428,7 +428,7 @@ def test_a_program_prints_no_warning_about_blocking_connections_but_all_others(m
 
 def test_a_program_started_from_a_notebook_prints_no_color_codes(monkeypatch):
     monkeypatch.setenv("FORCE_COLOR", "1")  # as Jupyter's kernel does
-    # Like Node.js, and like the tracebacks of Python 3.13+, this program obeys the variable.
+    # Like Node.js, and like Python's tracebacks, this program obeys the variable.
     code = r"import os; print('\x1b[31m' if os.getenv('FORCE_COLOR') else ''); 1 / 0"
     environment = program_environment.environment("amqp://", pika.ConnectionParameters())
     result = subprocess.run([sys.executable, "-c", code], env=environment, capture_output=True)

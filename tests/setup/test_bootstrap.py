@@ -96,9 +96,9 @@ def test_bytecode_is_stored_although_pythondontwritebytecode_is_set(ready):
 
 def test_requirements_for_other_versions_of_python_are_ignored(ready, monkeypatch):
     wanted = (ready / "requirements.txt").read_text()
-    other = 'no-such-package==1.0; python_version < "3.10"  # for an older one\n'
+    other = 'no-such-package==1.0; python_version < "3.15"  # for an older one\n'
     (ready / "requirements.txt").write_text(
-        wanted.strip().replace("  #", '; python_version >= "3.10"  #') + f"\n{other}"
+        wanted.strip().replace("  #", '; python_version >= "3.15"  #') + f"\n{other}"
     )
     answer = set_up(ready)
     (ready / "requirements.txt").write_text(wanted)
@@ -149,7 +149,6 @@ def test_the_users_own_venv_is_used_unless_its_python_is_too_old(venv, too_old):
 
 
 def test_an_environment_in_a_folder_with_an_umlaut_finds_the_package(venv, monkeypatch):
-    """Before Python 3.13 it reads .pth files in the system's encoding, which is not UTF-8 on Windows."""
     monkeypatch.setattr(bootstrap, "ROOT", root := venv.parent / "Jürgen")
     root.mkdir()
     bootstrap.prepare([])
@@ -157,19 +156,6 @@ def test_an_environment_in_a_folder_with_an_umlaut_finds_the_package(venv, monke
     another_encoding = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
     answer = subprocess.run(ask, env=variables(another_encoding), capture_output=True, text=True)
     assert ascii(str(root)) in answer.stdout, answer.stderr
-
-
-@pytest.mark.skipif(os.name == "nt", reason="Windows knows the base Python in every version")
-def test_an_environment_is_made_again_from_its_own_python_3_10(venv, monkeypatch):
-    """Python 3.10 finds the base Python by the link in .venv, which is deleted meanwhile."""
-    python = bootstrap.VENV_PYTHON
-    python.parent.mkdir(parents=True)
-    python.symlink_to(Path(bootstrap.base_python()).resolve())
-    bootstrap.STAMP.write_text("{}")
-    for name in ("executable", "_base_executable"):
-        monkeypatch.setattr(sys, name, str(python))
-    bootstrap.prepare([])
-    assert bootstrap.reason_to_rebuild() is None
 
 
 def test_a_users_environment_with_everything_that_is_required_is_used(venv, monkeypatch):

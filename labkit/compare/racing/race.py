@@ -149,7 +149,6 @@ class Race:
     ) -> None:
         label = f"Racing {len(lanes)} strategies" if len(lanes) > 1 else lanes[0].strategy.label
         with waiting(label, shown=show_progress) as show:
-            # Not with join(): in Python 3.11 it considers a thread ended after an interrupt.
             while any(thread.is_alive() for thread in threads):
                 if show_progress:
                     show(sum(lane.tasks_over() for lane in lanes), len(lanes) * len(self.tasks))
