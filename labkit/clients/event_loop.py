@@ -4,12 +4,10 @@ pika tells its loop which socket it uses, and when it wants to write there, thro
 loops as well. https://pika.readthedocs.io/en/stable/modules/adapters/select.html
 """
 
-import bisect
-import itertools
 import socket
 import time
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any
 
 import pika
 from pika.adapters.select_connection import IOLoop
@@ -20,69 +18,17 @@ from labkit.clients.ticks import short_ticks
 LOOP_RESOLUTION = 0.001  # seconds; poll and epoll round their timeouts up to a whole millisecond
 
 
-class Timer(NamedTuple):
-    """A scheduled call. Timers sort in the order in which they fire."""
-
-    deadline: float  # by ``time.perf_counter``
-    number: int
-    callback: Callable[[], None]
-
-
-class TimerQueue:
-    """The timers of an event loop, in place of pika's own, whose methods it has.
-
-    pika uses ``time.monotonic``, which advances in steps of 15.6 ms on Windows before Python 3.13, even with short
-    ticks. ``time.perf_counter`` is precise everywhere.
-    """
-
-    def __init__(self) -> None:
-        self._timers: list[Timer] = []  # sorted; a connection has only a few
-        self._numbers = itertools.count()
-
-    def call_later(self, delay: float, callback: Callable[[], None]) -> Timer:
-        """Schedule a call in ``delay`` seconds, and return its timer."""
-        timer = Timer(time.perf_counter() + delay, next(self._numbers), callback)
-        bisect.insort(self._timers, timer)
-        return timer
-
-    def remove_timeout(self, timer: Timer) -> None:
-        """Cancel the timer, unless it has already fired or been canceled."""
-        if timer in self._timers:
-            self._timers.remove(timer)
-
-    def get_remaining_interval(self) -> float | None:
-        """Return the seconds until the next timer is due, or None if there are no timers."""
-        if not self._timers:
-            return None
-        return max(0.0, self._timers[0].deadline - time.perf_counter())
-
-    def process_timeouts(self) -> None:
-        """Fire the timers that are due. Any that they schedule wait for the next call, so the socket gets its turn."""
-        timers = self._timers
-        now = (time.perf_counter(), next(self._numbers))
-        while timers and timers[0] < now:
-            timers.pop(0).callback()
-
-    def close(self) -> None:
-        """Cancel all timers."""
-        self._timers.clear()
-
-
 class EventLoop(IOLoop):
     """The loop of a single connection."""
 
     unsent = False  # True while bytes wait to be sent
     _file = -1  # of the socket
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._timer = TimerQueue()  # type: ignore[assignment]
-
     def start(self) -> None:
         with short_ticks():
             super().start()
 
-    def socket(self) -> socket.socket:
+    def duplicate_socket(self) -> socket.socket:
         """Return a socket object of its own for the open connection, with which it can be broken."""
         return socket.fromfd(self._file, socket.AF_INET, socket.SOCK_STREAM)
 

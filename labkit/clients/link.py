@@ -142,7 +142,7 @@ class Link:
 
     def _connection_opened(self, connection: pika.connection.Connection) -> None:
         if self.loop is not None:
-            self.socket = self.loop.socket()
+            self.socket = self.loop.duplicate_socket()
         if self._is_leaving():
             self.close()
         else:

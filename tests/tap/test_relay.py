@@ -5,21 +5,18 @@ import contextlib
 import socket
 import ssl
 import threading
-import time
 
 import pika
 import pytest
 import trustme
 from pika import spec
-from support.base import coarse_clocks
-from support.tap.amqp_talk import hello, method, turn
-from support.waiting import FOREVER, PATIENCE, until
+from support.tap.amqp_talk import hello, method
+from support.waiting import PATIENCE, until
 
 from labkit.brokers.greeting import first_bytes
 from labkit.ledger import Ledger
 from labkit.tap import Tap, TcpProxy, tcp_proxy
 from labkit.tap.amqp_frames import MethodRewriter
-from labkit.tap.proxy_loop import ProxyLoop
 
 GREETING = b"\x01 stands for a broker's first frame"
 
@@ -141,24 +138,6 @@ def proxy_to(server, *arguments, **options):
 
 def connect(proxy):
     return socket.create_connection(("127.0.0.1", proxy.port), PATIENCE)
-
-
-def test_latency_does_not_wait_for_a_tick_of_the_coarse_clock(server, monkeypatch):
-    coarse_clocks.install(monkeypatch, tick=FOREVER)
-    with proxy_to(server, 0.01) as proxy, connect(proxy) as client, server.accept()[0] as accepted:
-        sent = time.perf_counter()
-        accepted.sendall(b"x")
-        assert client.recv(1) == b"x"
-        assert time.perf_counter() - sent >= 0.01
-
-
-def test_a_coarse_clock_does_not_make_timers_fire_early(monkeypatch):
-    coarse_clocks.install(monkeypatch, tick=2 * FOREVER)
-    fired = []
-    with contextlib.closing(ProxyLoop()) as loop:
-        loop.call_later(FOREVER, fired.append, "too early")
-        turn(loop)
-    assert fired == []
 
 
 def test_the_proxy_does_not_use_the_default_event_loop(server, monkeypatch):

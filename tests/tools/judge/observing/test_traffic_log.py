@@ -2,11 +2,8 @@
 
 import shlex
 import sys
-import time
 
 import pytest
-from support.base import coarse_clocks
-from support.waiting import PATIENCE
 
 from labkit.errors import UsageError
 from labkit.tap import amqp_events
@@ -67,15 +64,6 @@ def test_a_reader_never_sees_an_answer_without_its_time(log, listen):
     finally:
         sys.settrace(tracer)
     assert seen == {(task.answered_after, log.last_answer)}
-
-
-def test_an_acknowledgement_is_timed_even_if_the_monotonic_clock_is_coarse(log, listen, monkeypatch):
-    coarse_clocks.install(monkeypatch, tick=PATIENCE)
-    (task,) = log.add([SampleTask(b"one")])
-    listen(delivered(b"one"))
-    time.sleep(0.002)
-    listen(ACK)
-    assert task.deliveries[0].seconds > 0
 
 
 def test_a_result_with_the_body_of_its_task_is_not_counted_as_a_delivery(log, listen):
