@@ -35,6 +35,7 @@ __lazy_modules__ = [
     "labkit.tools.diagnosis.output.notebook_view",
 ]
 
+import labkit.compare as compare  # noqa: F401
 import labkit.tap as tap  # noqa: F401
 from labkit.compare import Strategy
 from labkit.lab import Lab

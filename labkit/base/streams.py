@@ -15,14 +15,11 @@ import os
 import stat
 import sys
 import time
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, TextIO
+from collections.abc import Buffer, Iterator
+from typing import TextIO
 
 from labkit.base.log import ignoring
 from labkit.base.symbols import error_handler
-
-if TYPE_CHECKING:
-    from _typeshed import ReadableBuffer, WriteableBuffer
 
 INPUT_POLL_INTERVAL = 0.05  # seconds
 _ENABLE_VIRTUAL_TERMINAL_PROCESSING = 0x4  # from consoleapi.h
@@ -77,7 +74,7 @@ def input_lines() -> Iterator[str]:
 class _PolledPipe(io.FileIO):
     """A pipe on Windows that waits for data by sleeping instead of reading."""
 
-    def readinto(self, buffer: WriteableBuffer, /) -> int:
+    def readinto(self, buffer: Buffer, /) -> int:
         if sys.platform == "win32":
             import _winapi
             import msvcrt
@@ -115,7 +112,7 @@ def _console_encoding() -> str:
 class _WindowsPipe(io.FileIO):
     """A pipe that raises BrokenPipeError when its reader has exited. Windows reports an invalid argument instead."""
 
-    def write(self, data: ReadableBuffer, /) -> int:
+    def write(self, data: Buffer, /) -> int:
         try:
             return super().write(data)
         except OSError as error:

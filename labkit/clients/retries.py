@@ -3,12 +3,13 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from pika.spec import BasicProperties
+# The command line loads this module with the worker's settings, before pika is installed.
+lazy from pika.spec import BasicProperties
 
 from labkit.base import checks
-from labkit.clients.republisher import Step
 from labkit.errors import TaskError, UsageError
-from labkit.ledger import Kind
+lazy from labkit.clients.republisher import Step
+lazy from labkit.ledger import Kind
 
 ATTEMPT = "x-attempt"  # the header that counts the failed attempts
 ERROR, ATTEMPTS = "x-error", "x-attempts"  # of a parked message: the last error, and how often it was tried

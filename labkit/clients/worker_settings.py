@@ -11,15 +11,13 @@ from annotationlib import Format
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import Field, dataclass, field, fields
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
+from typing import Any, Literal, NamedTuple, get_args
 
 from labkit.base import checks
+from labkit.clients.retries import Retries
 from labkit.errors import UsageError
 from labkit.tasks.handlers import HANDLERS, Handler
 from labkit.tasks.typed_durations import parse_duration
-
-if TYPE_CHECKING:  # a dataclass would resolve a lazy import, and this one needs pika
-    from labkit.clients.retries import Retries
 
 Ack = Literal["manual", "automatic", "forgotten"]
 AckWhen = Literal["after", "before"]

@@ -1,6 +1,7 @@
 """The keyword arguments of Lab match the classes that own the settings, and each one reaches its owner."""
 
 import inspect
+from collections.abc import Sequence
 from dataclasses import fields
 from unittest.mock import Mock
 
@@ -29,10 +30,10 @@ WORKER = {field.name: (field.type, getattr(WorkerSettings(), field.name)) for fi
 PROCESS = {field.name: WORKER[field.name] for field in options()}
 PRODUCER = signature(Producer, without=("ledger", "name", "pending"))
 # The lab has its own default for the length of a dot, and takes a speed and a priority for each worker.
-LABS_DOT = {"seconds_per_dot": ("float | None", None)}
+LABS_DOT = {"seconds_per_dot": (float | None, None)}
 PER_WORKER = {
-    "speed": ("float | Sequence[float]", WorkerSettings.speed),
-    "priority": ("int | Sequence[int] | None", WorkerSettings.priority),
+    "speed": (float | Sequence[float], WorkerSettings.speed),
+    "priority": (int | Sequence[int] | None, WorkerSettings.priority),
 }
 SETTINGS = {
     Worker: WORKER,

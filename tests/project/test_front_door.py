@@ -1,5 +1,8 @@
 """``from labkit import Lab`` works, and costs nothing until it is used."""
 
+import importlib
+import inspect
+import pkgutil
 import subprocess
 import sys
 
@@ -25,6 +28,34 @@ def test_the_main_classes_are_at_the_top_of_the_package():
     assert {"Lab", "Run", "Strategy", "Task"} <= set(dir(labkit))
 
 
+def test_tab_completion_offers_the_names_that_are_not_imported_yet():
+    result = without_packages("import labkit, labkit.charts; print(*dir(labkit), *dir(labkit.charts))")
+    assert {"Lab", "compare", "tap", "watch_queue", "timeline"} <= set(result.stdout.split()), result.stderr
+
+
+def public_callables():
+    """Yield the functions and classes that the package's parts export, and the methods of those classes."""
+    for part in pkgutil.iter_modules(labkit.__path__, "labkit."):
+        module = importlib.import_module(part.name)
+        for name in getattr(module, "__all__", ()):
+            value = getattr(module, name)
+            members = vars(value).values() if inspect.isclass(value) else ()
+            for member in (value, *members):
+                function = (
+                    member.fget if isinstance(member, property) else getattr(member, "__func__", member)
+                )
+                if inspect.isfunction(function) or inspect.isclass(function):
+                    yield function
+
+
+def test_every_public_signature_can_be_shown():
+    """help() and Jupyter evaluate annotations, which fails for a name that only a type checker imports."""
+    callables = set(public_callables())
+    assert {labkit.Lab, labkit.Lab.workers, labkit.compare.ComparisonPlan} <= callables
+    for function in callables:
+        inspect.get_annotations(function)
+
+
 def test_an_unknown_name_is_an_import_error():
     with pytest.raises(ImportError, match="Laboratory"):
         from labkit import Laboratory  # noqa: F401
@@ -35,7 +66,7 @@ def test_the_package_imports_with_nothing_installed():
     assert result.stdout.strip() == labkit.__version__, result.stderr
 
 
-def test_a_missing_dependency_is_named_along_with_the_remedy():
+def test_the_error_for_missing_packages_has_the_remedy():
     last_line = without_packages("from labkit import Lab").stderr.splitlines()[-1]
-    assert "labkit.Lab needs the package" in last_line
+    assert last_line.startswith("ModuleNotFoundError")
     assert "python3 -m labkit shell" in last_line

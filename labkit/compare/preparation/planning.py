@@ -3,7 +3,7 @@
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence, Sized
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit import tasks as workloads
 from labkit.base import checks
@@ -29,9 +29,7 @@ from labkit.ledger.roster import free_names
 from labkit.tasks import Task
 from labkit.tasks.patterns import pattern_of
 from labkit.tasks.poisson_arrivals import POISSON, draw
-
-if TYPE_CHECKING:
-    from labkit.results.one_run.simulated import Replayed
+lazy from labkit.results.one_run.simulated import Replayed
 
 ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
 TOO_LONG_FROM = 600.0  # seconds: for a comparison that takes longer, the model is offered instead
@@ -54,7 +52,7 @@ class Entry:
     layout: Layout
     speeds: tuple[float, ...]
     names: tuple[str, ...]
-    prediction: Replayed
+    prediction: "Replayed"  # noqa: UP037 (without quotes, the dataclass would import numpy)
     speed_up: float = 1.0
 
     @property
