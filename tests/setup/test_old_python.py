@@ -1,4 +1,4 @@
-"""A Python that is too old prints the command that starts the lab with a newer one."""
+"""A Python that is too old prints the command that starts the lab, and still runs the code that's meant for it."""
 
 import ast
 import subprocess
@@ -14,6 +14,13 @@ pytestmark = pytest.mark.quick
 needs_scripts = pytest.mark.skipif(sys.platform == "win32", reason="shell scripts stand in for the Pythons")
 # What Python 2.7 can't parse, beyond what `feature_version` rejects.
 NEWER_SYNTAX = (ast.JoinedStr, ast.AnnAssign, ast.Starred, ast.Nonlocal, ast.YieldFrom)
+IN_THE_USERS_PYTHON = (
+    "notebooks/production",
+    "labkit/programs/probe",
+    "labkit/programs/signal_relay",
+    "labkit/tools/judge/failing_work",
+    "labkit/tools/judge/worker_side",
+)
 
 
 def install(folder, name, status=0):
@@ -30,6 +37,19 @@ def test_the_files_up_to_the_version_check_use_only_old_syntax(name):
         assert not getattr(node, "annotation", None), f"line {node.lineno}"
         assert not getattr(node, "returns", None), f"line {node.lineno}"
         assert not getattr(node, "kwonlyargs", None)
+
+
+@pytest.mark.parametrize("folder", IN_THE_USERS_PYTHON)
+def test_the_code_that_runs_in_a_users_own_python_is_written_for_3_10(folder):
+    files = list((ROOT / folder).rglob("*.py"))
+    assert files
+    for file in files:
+        tree = ast.parse(file.read_bytes(), str(file), feature_version=(3, 10))
+        imported = {
+            node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom) and node.module
+        }
+        imported |= {node.name for node in ast.walk(tree) if isinstance(node, ast.alias)}
+        assert "labkit" not in {name.partition(".")[0] for name in imported}, file
 
 
 def test_nothing_else_is_imported_before_the_version_check():
