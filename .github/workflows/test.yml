@@ -18,7 +18,7 @@ concurrency:
 jobs:
   quick:
     if: github.event_name == 'push' || github.event_name == 'pull_request'
-    name: ${{ matrix.os }}, Python ${{ matrix.python }}
+    name: ${{ matrix.os }}, ${{ matrix.broker }}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     strategy:
@@ -26,19 +26,18 @@ jobs:
       matrix:
         include:
           # "node" is a private node, which the Linux runners would not use by default because they have Docker.
-          - { os: ubuntu-24.04, python: "3.10", broker: node }
-          - { os: ubuntu-24.04, python: "3.15", broker: compose }
-          - { os: ubuntu-24.04, python: "3.15", broker: node }
-          - { os: macos-15, python: "3.15", broker: node }
-          - { os: macos-15-intel, python: "3.15", broker: node } # needs older versions of three packages
-          - { os: windows-2025, python: "3.15", broker: node }
+          - { os: ubuntu-24.04, broker: compose }
+          - { os: ubuntu-24.04, broker: node }
+          - { os: macos-15, broker: node }
+          - { os: macos-15-intel, broker: node } # needs older versions of three packages
+          - { os: windows-2025, broker: node }
     steps:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the tests run notebooks of released versions, from the history
       - uses: actions/setup-python@v7
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.15"
       - name: Install RabbitMQ
         if: runner.os == 'Windows' # on Linux and macOS, the lab downloads it from conda-forge
         run: |
