@@ -23,6 +23,8 @@ import sys
 if sys.version_info < (3, 15):
     from labkit.setup import old_python
 
+    if "ipykernel" in sys.modules:  # a kernel imports labkit as it starts, and would exit without a word
+        raise ImportError(old_python.advice())
     sys.exit(old_python.advice())
 
 # An old Python can't parse `lazy import`, and this list has the same effect.

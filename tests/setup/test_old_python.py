@@ -66,6 +66,12 @@ except SystemExit as end:
     assert answer.stdout == expected, answer.stderr
 
 
+def test_a_kernel_gets_an_error_instead_of_exiting():
+    code = "import sys; sys.version_info = (3, 14); sys.modules['ipykernel'] = sys; import labkit"
+    answer = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
+    assert "ImportError: labkit needs Python 3.15" in answer.stderr
+
+
 @needs_scripts
 @pytest.mark.parametrize(
     ("platform", "programs", "command"),
