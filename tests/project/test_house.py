@@ -4,6 +4,7 @@ import ast
 import re
 import subprocess
 import sys
+import tomllib
 from collections import Counter
 from pathlib import Path
 
@@ -47,8 +48,10 @@ ANYTHING = (
 
 def tiers():
     """Return the parts of each tier, from the top down, as the import contract lists them."""
-    layers = re.search(r"^layers = \[$(.*?)^\]", (ROOT / "pyproject.toml").read_text("utf-8"), re.M | re.S)[1]
-    return [layer.split(" : ") for layer in re.findall(r'"(.*)"', layers)]
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["importlinter"][
+        "contracts"
+    ]
+    return [layer.split(" : ") for layer in contracts[0]["layers"]]
 
 
 def modules():

@@ -1,8 +1,8 @@
 """The lab keeps working if another package drops a private name, and limits the versions where it can't."""
 
-import re
 import subprocess
 import sys
+import tomllib
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -57,6 +57,6 @@ def test_the_judge_finds_a_celery_tasks_queue_by_its_public_attributes():
 
 @pytest.mark.parametrize(("package", "untested"), [("jupyterlab", "5.0"), ("ipython", "10.0")])
 def test_a_package_whose_internals_the_lab_uses_is_limited_to_tested_major_versions(package, untested):
-    project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
-    (requirement,) = re.findall(rf'^ +"({package}[<>=].*?)"', project, re.MULTILINE)
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    (requirement,) = [text for text in project["dependencies"] if Requirement(text).name == package]
     assert untested not in Requirement(requirement).specifier

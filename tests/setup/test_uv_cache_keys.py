@@ -1,8 +1,8 @@
 """``uvx --from FOLDER`` only notices changes to the files that ``cache-keys`` lists."""
 
 import os
-import re
 import subprocess
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -12,8 +12,8 @@ from support.commands.terminal import ROOT
 def watched_files(folder: Path) -> set[Path]:
     """Return the files that match the cache keys in this folder's pyproject.toml."""
     files: set[Path] = set()
-    for key in re.findall(r'{ file = "(.+)" }', (folder / "pyproject.toml").read_text("utf-8")):
-        stem, _, suffixes = key.removesuffix("}").partition("{")
+    for key in tomllib.loads((folder / "pyproject.toml").read_text("utf-8"))["tool"]["uv"]["cache-keys"]:
+        stem, _, suffixes = key["file"].removesuffix("}").partition("{")
         matches = folder.glob(f"{stem}*" if suffixes else stem)
         files |= {path for path in matches if not suffixes or path.suffix[1:] in suffixes.split(",")}
     return {Path(os.path.normpath(path)) for path in files}

@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -36,8 +37,7 @@ def run(*words, folder=ROOT, **environment):
 
 def requirements(file):
     """Return the dependencies in a pyproject.toml."""
-    listed = re.search(r"^dependencies = \[(.*?)^\]", (ROOT / file).read_text(), re.MULTILINE | re.DOTALL)
-    return set(re.findall(r'^    "(.+?)"', listed[1], re.MULTILINE))
+    return set(tomllib.loads((ROOT / file).read_text("utf-8"))["project"]["dependencies"])
 
 
 def test_the_small_package_requires_a_part_of_what_the_whole_one_does():
