@@ -2,9 +2,12 @@
 
 import importlib
 import pkgutil
+import subprocess
+import sys
 from contextlib import suppress
 
 import pytest
+from support.project.releases import ROOT
 from support.runner.threads import new_threads
 from support.waiting import until
 
@@ -179,3 +182,26 @@ def test_the_result_is_in_words_and_not_only_in_colour(capsys):
 
     exercise(refuse).check(1)
     assert "✘ Not quite – Try\nbecause" in capsys.readouterr().out
+
+
+IMPORT_ALL_LESSONS = """
+import importlib, inspect, pkgutil, sys, pika
+
+def definitions():
+    modules = [module for name, module in sys.modules.items() if name.partition(".")[0] == "pika"]
+    classes = [value for module in modules for value in vars(module).values() if inspect.isclass(value)]
+    owners = modules + classes
+    return {(owner, name): value for owner in owners for name, value in vars(owner).items() if callable(value)}
+
+before = definitions()
+from labkit import exercises
+for module in pkgutil.walk_packages(exercises.__path__, "labkit.exercises."):
+    importlib.import_module(module.name)
+after = definitions()
+print([key for key in before if after[key] is not before[key]])
+"""
+
+
+def test_importing_the_lessons_leaves_pika_unchanged():
+    command = [sys.executable, "-c", IMPORT_ALL_LESSONS]
+    assert subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout == "[]\n"

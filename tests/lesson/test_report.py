@@ -22,6 +22,7 @@ from support.setup.checkouts import called, fake
 from support.waiting import until
 
 from labkit import live
+from labkit.lesson import handout
 from labkit.lesson.claims import AS_DESCRIBED, CHECKS_KEY
 from labkit.lesson.handout import ExecutedNotebook, for_readers
 from labkit.lesson.handout.executed_notebook import run_notebooks
@@ -317,3 +318,18 @@ def test_code_in_a_markdown_output_has_a_fixed_width(tmp_path, page):
     page.set_content(report_page(ExecutedNotebook(saved, path)))
     narrow, wide = (page.get_by_text(text).bounding_box()["width"] for text in ("iiii", "WWWW"))
     assert narrow == pytest.approx(wide, abs=0.1)
+
+
+def test_run_notebook_returns_the_outputs_even_inside_an_event_loop(tmp_path):
+    cells = [nbformat.v4.new_code_cell(source) for source in ("6 * 7", "1 / 0")]
+    nbformat.write(nbformat.v4.new_notebook(cells=cells), path := tmp_path / "sums.ipynb")
+
+    async def as_in_a_notebook():
+        return handout.run_notebook(path)
+
+    # In another thread, because a browser's driver may have a loop running in this one.
+    with ThreadPoolExecutor() as pool:
+        executed = pool.submit(asyncio.run, as_in_a_notebook()).result()
+    assert handout.plain_text(executed.notebook.cells[0].outputs[0]) == "42"
+    assert executed.problem == "ZeroDivisionError: division by zero"
+    assert 'href="sums.html"' in handout.index(notebooks=[executed])

@@ -1,7 +1,4 @@
-"""The package's types are right, and every name in it that notebooks and READMEs use exists: mypy reads all of them.
-
-Those of the latest release are read, too.
-"""
+"""The package's types are right, and every name in it that the notebooks use exists: mypy reads all of them."""
 
 import re
 import subprocess
@@ -9,9 +6,7 @@ import subprocess
 import nbformat
 import pytest
 from support.notebooks.lessons import NUMBERED
-from support.project.releases import RELEASE, ROOT, WRITES, code_cells, lessons, released
-
-from labkit.exercises import Mark, lesson_01, lesson_02
+from support.project.releases import ROOT
 
 pytestmark = pytest.mark.timeout(900)  # mypy has no cache in a fresh clone, and shares the processors
 
@@ -48,7 +43,7 @@ CHART_ARGUMENTS = ("run", "run.ledger", "run.loads", "[run, run]", "{1: run}")
 
 
 def sources():
-    """Return the code of all notebooks and READMEs, and the wrong examples, by a name for each."""
+    """Return the code of all notebooks, and the wrong examples, by a name for each."""
     found = {f"wrong_{number}": [SET_UP + code] for number, code in enumerate(WRONG)}
     found["valid_choices"] = [CHOICES_SET_UP, *(call.format(valid) for call, valid, _ in CHOICES)]
     found["invalid_choices"] = [CHOICES_SET_UP, *(call.format(invalid) for call, _, invalid in CHOICES)]
@@ -58,26 +53,19 @@ def sources():
     for path in NUMBERED:
         cells = nbformat.read(path, as_version=4).cells
         found[f"today_{path.stem}"] = [each.source for each in cells if each.cell_type == "code"]
-    for lesson in lessons(RELEASE):
-        found[f"released_{lesson}"] = code_cells(RELEASE, lesson).values()
-    if lessons(RELEASE):
-        found["released_readme"] = re.findall(r"```python\n(.*?)```", released(RELEASE, "README.md"), re.S)
     return found
 
 
 @pytest.fixture(scope="module")
 def errors(mypy, tmp_path_factory):
-    """What mypy finds in the package, the production programs, and the code of notebooks and READMEs."""
+    """What mypy finds in the package, the production programs, and the code of notebooks."""
     folder = tmp_path_factory.mktemp("sources") / "notebook_code"  # pyproject.toml has settings for it
     folder.mkdir()
     (folder / "__init__.py").touch()
-    written = set()
     for name, cells in sources().items():
-        code = "\n\n".join(cell for cell in cells if not cell.startswith(("%%", WRITES)))
+        code = "\n\n".join(cell for cell in cells if not cell.startswith("%%"))
         code = re.sub(r"^[%!].*", "pass", code, flags=re.MULTILINE)
-        if code not in written:  # a released notebook may be the same as today's
-            written.add(code)
-            (folder / f"code_{name}.py").write_text(code, encoding="utf-8")
+        (folder / f"code_{name}.py").write_text(code, encoding="utf-8")
     new_module = folder.with_name("new_module.py")
     new_module.write_text("def untyped(argument): ...\n", encoding="utf-8")
     command = [*mypy, "labkit", *PRODUCTION_PROGRAMS, folder, new_module]
@@ -126,7 +114,7 @@ def test_the_production_programs_pass_strict_type_checking(errors):
     assert re.findall(r"^notebooks[/\\]production.*", errors, re.MULTILINE) == []
 
 
-def test_every_name_that_notebooks_and_readmes_use_exists(complaints):
+def test_every_name_that_notebooks_use_exists(complaints):
     missing = [
         f"{name}: {line}" for name in complaints if not name.startswith("wrong") for line in complaints[name]
     ]
@@ -148,17 +136,3 @@ def test_a_chart_accepts_only_runs(errors):
     assert "code_valid_charts" not in errors
     refusals = re.findall(r"code_invalid_charts\.py:\d+: error: .*\[arg-type\]", errors)
     assert len(refusals) == len(CHARTS_OF_RUNS)
-
-
-def test_a_replaced_exercise_names_its_successor(capsys):
-    for exercise, successor in (
-        (lesson_01.deal, "lesson_01.share"),
-        (lesson_01.joined, "lesson_01.take_orders"),
-        (lesson_02.lost, "lesson_02.gone"),
-    ):
-        assert exercise.check(lambda messages, workers: ...).mark is Mark.NOT_ATTEMPTED
-        exercise.hint(3)
-        exercise.solution()
-        assert capsys.readouterr().out.count(successor) == 3
-        module, name = successor.split(".")
-        assert hasattr({"lesson_01": lesson_01, "lesson_02": lesson_02}[module], name)

@@ -2,6 +2,7 @@
 
 import nbformat
 import pytest
+from support.project.releases import RELEASE, released
 from support.teaching.courses import course_in_use, edit
 
 from labkit.errors import UsageError
@@ -84,3 +85,12 @@ def test_a_file_that_is_no_notebook_is_refused_by_name_and_left_alone(course, te
     with pytest.raises(UsageError, match="30_broken.ipynb"):
         make_original(path)
     assert path.read_text(encoding="utf-8") == text
+
+
+def test_a_lesson_of_the_latest_release_is_adapted_only_after_an_edit(tmp_path):
+    path = tmp_path / "14_behind_a_web_application.ipynb"
+    text = released(RELEASE, f"notebooks/{path.name}")
+    path.write_text(text, encoding="utf-8")
+    assert adapted(path) == set(), "if the answers still fit, add the digests to RELEASED_EXPERIMENTS"
+    path.write_text(text.replace("consumers=", "timeout=5, consumers="), encoding="utf-8")
+    assert adapted(path)

@@ -10,7 +10,6 @@ import sys
 from pathlib import Path
 
 import pytest
-from support.project.releases import code_cells
 from support.setup.node_packages import install_amqplib
 
 from labkit.base.paths import FILES
@@ -205,14 +204,11 @@ def test_a_worker_gets_the_verdict_in_the_table_of_single_trials(
     assert says in finding.what
 
 
-def test_the_released_lesson_worker_is_warned_about_a_long_stop_and_a_hanging_task(
+def test_a_worker_without_a_time_limit_is_warned_about_a_long_stop_and_a_hanging_task(
     broker, tmp_path, monkeypatch
 ):
     monkeypatch.setattr(hanging_task, "DEFAULT_WAIT", 12.0)  # over by the time that the other trial is
-    cells = code_cells("012149a", "06_failures_and_retries").values()
-    (cell,) = (source for source in cells if source.startswith("%%keep 06 worker.py"))
-    worker = tmp_path / "worker.py"
-    worker.write_text(cell.partition("\n")[2], encoding="utf-8")
+    worker = shutil.copy(WORKERS / "no_time_limit.py", tmp_path / "worker.py")
     judgement = judge(worker, ["deploy", "hang"], broker=broker, on_progress=str)
     deploy, hang = judgement.findings
     assert (deploy.verdict, hang.verdict) == (Verdict.WARNING, Verdict.WARNING), judgement

@@ -2,12 +2,12 @@
 
 import contextlib
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
-from support.project.releases import released
 
 from labkit.base.paths import FILES
 from labkit.brokers.faults import can_alarm
@@ -49,12 +49,13 @@ def finding_of(worker, broker):
 
 @pytest.mark.realtime
 @pytest.mark.timeout(300)
-def test_the_released_worker_is_warned_that_a_task_can_run_twice(spare_broker, tmp_path, monkeypatch):
+def test_a_worker_that_reconnects_when_blocked_is_warned_that_a_task_can_run_twice(
+    spare_broker, tmp_path, monkeypatch
+):
     monkeypatch.setattr(
         alarm_trial, "BLOCKED_SECONDS", 50.0
     )  # for a busy machine; the worker gives up sooner
-    worker = tmp_path / "worker.py"
-    worker.write_text(released("f97ec51c", PRODUCTION_WORKER), encoding="utf-8")
+    worker = shutil.copy(ONLY_CONSUMES.with_name("reconnects_when_blocked.py"), tmp_path / "worker.py")
     finding = finding_of(worker, spare_broker)
     assert finding.verdict is Verdict.WARNING, finding
     assert "old one was still open" in finding.what and "republished 1 task" in finding.what
