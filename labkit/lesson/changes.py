@@ -55,7 +55,7 @@ current = CellOutcome()  # replaced before each cell of a lesson
 def changes_in(lesson: LessonFile, cell: Cell | None, source: str) -> list[str]:
     """Return how a cell and the programs that it runs differ from the original lesson.
 
-    Lessons from earlier releases have no checksums, so nothing in them counts as changed.
+    In a notebook without checksums, nothing counts as changed.
     """
     if not lesson.cells[0].checksum:
         return []

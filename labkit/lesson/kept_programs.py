@@ -7,8 +7,7 @@ earlier kernel wrote it from a cell that no saved notebook has.
 ``%%keep as web.py`` does the same for a file that belongs to one experiment. Such a program may be wrong on purpose,
 so the lab doesn't point out its mistakes.
 
-nbclient and papermill save the programs in their working directory instead of next to the notebook. Files such as
-``worker_03.py`` are ignored; only earlier releases wrote them.
+nbclient and papermill save the programs in their working directory instead of next to the notebook.
 """
 
 import re

@@ -16,7 +16,7 @@ from labkit.setup.course_folder import KEEPS, notebooks_in, read_notebook, sourc
 
 SET_UP = re.compile(r"^lab = Lab\(", re.MULTILINE)
 LAB_NAME = re.compile(r"""^lab = Lab\(\s*["']([^"'\s]+)""", re.MULTILINE)
-# The lessons call their answers module; copies of earlier releases report the outcome in the cell itself.
+# The lab's lessons call their answers module; a teacher's own lesson reports the outcome in the cell itself.
 OUTCOME = re.compile(r"\banswers_\w+\.(?:reveal|check)_|\.reveal\(|lesson\.claims\(")
 HEADING = re.compile(r"#{1,3} ")  # smaller ones divide a section
 USES_UP = "uses-up"  # the tag of a cell that cannot run twice on what those above it have made

@@ -22,8 +22,8 @@ import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import ChannelClosedByBroker
 
-from labkit.base.log import ignoring, logger
-from labkit.base.paths import backup_path, hub_user, state_directory, write_private
+from labkit.base.log import logger
+from labkit.base.paths import state_directory, write_private
 from labkit.brokers.connection import connect
 from labkit.errors import SetupError
 
@@ -89,11 +89,7 @@ class Outbox:
             return None
         code = unquote(urlsplit(self._address).password or "")
         digest = hashlib.pbkdf2_hmac("sha256", code.encode(), self._account.encode(), HASH_ROUNDS, dklen=4)
-        folder = by_account.with_name(f"{by_account.name}-{digest.hex()}")
-        # Another kernel may move them first.
-        with ignoring(OSError):
-            _move_results_of_release_0_6(by_account, folder)
-        return folder
+        return by_account.with_name(f"{by_account.name}-{digest.hex()}")
 
     def _save(self, message_id: str, body: str) -> bool:
         """Write a result to its file, and return whether that worked."""
@@ -190,19 +186,3 @@ class Outbox:
             self._awaiting_reply.clear()  # their channel has been closed
             # The message itself is the problem, such as its size, and it would hold up all later ones forever.
             logger.warning("The class's broker rejected an answer, so it was discarded: %s", error.reply_text)
-
-
-def _move_results_of_release_0_6(old_folder: Path, folder: Path) -> None:
-    """Move results that were saved without their class into ``folder``, or aside if they may be another class's."""
-    if not any(old_folder.glob("*.json")):
-        return
-    # On a class's own server, the state folder belongs to that class.
-    if hub_user():
-        old_folder.rename(folder)
-        return
-    kept = old_folder.rename(backup_path(old_folder))
-    logger.warning(
-        "Some exercise results from before the update were never sent, and the lab can't tell which class they are"
-        " for. Check those exercises again. The results have been moved to %s.",
-        kept,
-    )

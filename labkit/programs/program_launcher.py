@@ -13,7 +13,6 @@ from labkit.ledger.notices import NoticeKind
 from labkit.ledger.task_identity import is_generated
 from labkit.programs.program import Program, end
 from labkit.programs.program_actions import ProgramActions
-from labkit.programs.program_lookup import works_one_by_one as works_one_by_one
 from labkit.programs.program_probes import ProgramProbes
 from labkit.programs.program_registry import MAX_PROGRAMS as MAX_PROGRAMS
 from labkit.programs.program_registry import ProgramRegistry

@@ -2,9 +2,6 @@
 
 ``mine/.originals`` has each notebook as it was when it was copied. A copy whose cells differ from that was edited, and
 is never overwritten. Outputs and metadata do not count as edits. The copies of a course have a folder inside ``mine/``.
-
-Until they are reset, edited copies from early releases may have hard-coded outcomes, and answers in their collapsed
-cells, which VS Code shows expanded.
 """
 
 import contextlib
@@ -16,7 +13,7 @@ from typing import Any
 
 from labkit.base.learner_files import moved_to_backup, reporting_write_errors
 from labkit.base.log import ignoring, logger
-from labkit.base.paths import COPIES, backup_path, work_folder
+from labkit.base.paths import COPIES, work_folder
 from labkit.base.progress import say
 from labkit.base.shared_files import write_if_changed
 from labkit.base.words import listed
@@ -39,8 +36,6 @@ MINE = Path(os.environ.get("LABKIT_MINE") or work_folder() / COPIES)  # a class 
 ORIGINALS = ".originals"
 FIRST = "00_start_here.ipynb"
 KERNEL = {"display_name": "Python 3 (ipykernel)", "language": "python", "name": "python3"}
-# By a lesson's current file name, the name that its copy may still have.
-FORMER_NAMES = {"03b_nack_reject_and_requeue.ipynb": "03b_answers_and_patience.ipynb"}
 
 
 def copies_folder(mine: Path = MINE) -> Path:
@@ -96,8 +91,6 @@ class Copies:
                     write_if_changed(copied, fresh)
                 elif not self._is_same_version(copied, fresh):
                     kept.append(_short_name(name))
-            for name in self._names():
-                self._refresh_former_copy(name)
         if updated:
             say(f"Updated the lessons in {self._label}/ that you hadn't edited: {', '.join(updated)}.")
         if backups:
@@ -110,7 +103,7 @@ class Copies:
 
     def paths(self) -> list[Path]:
         """Return every file that ``refresh`` may read or write in the learner's folder."""
-        files = [*map(Path, (*self._names(), *FORMER_NAMES.values())), *self.programs.files()]
+        files = [*map(Path, self._names()), *self.programs.files()]
         pictures = [path.relative_to(self._originals) for path in self._originals.glob("images/**/*")]
         return [self._mine / file for file in (*files, *pictures)] + [
             self._remembered / file for file in files
@@ -138,53 +131,8 @@ class Copies:
                     backup = self._back_up_and_copy(name)
                 else:
                     self._copy(name)
-                former_backup = self._retire_former_copy(name)
-                done.append((mine, backup or former_backup))
+                done.append((mine, backup))
         return done
-
-    def _former_copy(self, name: str) -> Path | None:
-        """Return the learner's copy of this lesson under its former name, or None if there isn't one."""
-        if name in FORMER_NAMES and (self._mine / FORMER_NAMES[name]).exists():
-            return self._mine / FORMER_NAMES[name]
-        return None
-
-    def _refresh_former_copy(self, name: str) -> None:
-        """Retire a renamed lesson's old copy unless the learner has edited it, and say what happened."""
-        former = self._former_copy(name)
-        if former is None:
-            return
-        short = _short_name(name)
-        renamed = f"Lesson {short} is now {self._label}/{name}."
-        if not _same_cells(former, self._remembered / former.name):
-            say(f"{renamed} You've edited {former.name}, so it wasn't removed.")
-            say(f"  → To rename your copy as a dated backup, run `python3 -m labkit reset {short}`.")
-            return
-        already_told = _read_cells(former) == [("markdown", _forwarding_text(name))]
-        backup = self._retire_former_copy(name)
-        if backup:
-            say(f"{renamed} Your earlier answers are saved in {backup.name}.")
-        elif not already_told:
-            say(f"{renamed} It replaces {former.name}, which you hadn't edited.")
-
-    def _retire_former_copy(self, name: str) -> Path | None:
-        """Remove a renamed lesson's old copy. Return the path of its backup if it had edits or outputs.
-
-        As long as another notebook links to the former name, a page that points to the new name takes its place.
-        """
-        former = self._former_copy(name)
-        if former is None:
-            return None
-        remembered = self._remembered / former.name
-        backup = None
-        if not _same_cells(former, remembered) or _has_outputs(former):
-            backup = backup_path(former)
-            former.rename(backup)
-        former.unlink(missing_ok=True)
-        remembered.unlink(missing_ok=True)
-        if any(_links_to(path, former.name) for path in self._mine.glob("*.ipynb")):
-            for path in (remembered, former):
-                write_if_changed(path, _forwarding_notebook(name).encode())
-        return backup
 
     def _names(self) -> list[str]:
         return [path.name for path in notebooks_in(self._originals)]
@@ -192,7 +140,7 @@ class Copies:
     def file_names(self, lesson: str) -> list[str]:
         """Return the file names for "03", "all" or a file name. Raises UsageError if there is no such lesson."""
         names = self._names()
-        found = [name for name in names if lesson == "all" or lesson in _spellings(name)]
+        found = [name for name in names if lesson in ("all", _short_name(name), name, Path(name).stem)]
         if not found:
             known = ", ".join(map(_short_name, names))
             raise UsageError(
@@ -247,27 +195,6 @@ def _short_name(name: str) -> str:
     """Return what a lesson is called on the command line: its number, or its name if it has none."""
     stem = Path(name).stem
     return stem.partition("_")[0] if stem[:1].isdigit() else stem
-
-
-def _spellings(name: str) -> set[str]:
-    """Return every way to name this lesson on the command line."""
-    former = FORMER_NAMES.get(name, name)
-    return {_short_name(name), name, Path(name).stem, former, Path(former).stem}
-
-
-def _forwarding_text(name: str) -> str:
-    return f"Lesson {_short_name(name)} has moved to [{name}]({name})."
-
-
-def _forwarding_notebook(name: str) -> str:
-    """Return the JSON of a notebook that only links to the lesson ``name``."""
-    cell = {"cell_type": "markdown", "id": "moved", "metadata": {}, "source": _forwarding_text(name)}
-    metadata = {"kernelspec": KERNEL}
-    return json.dumps({"cells": [cell], "metadata": metadata, "nbformat": 4, "nbformat_minor": 5})
-
-
-def _links_to(notebook: Path, name: str) -> bool:
-    return any(f"]({name}" in source for _, source in _read_cells(notebook) or [])
 
 
 def _remove_outputs(notebook: dict[str, Any]) -> None:

@@ -112,8 +112,6 @@ class ConnectionRecorder:
                 self.session.nack(held.task_id, held.number, SIBLING_ENDED)
         self.consumers.clear()
         if self.is_worker and not self.siblings:
-            if before_close := self.recorder.before_close:
-                before_close(self.session, self.pid)
             self.session.closed(kind, reason)
         self.recorder.remove_connection(self)
 
@@ -261,7 +259,7 @@ class ConnectionRecorder:
         manual = [consumer for consumer in consumers if not consumer.automatic]
         if not manual:
             if not self.is_worker:
-                self.session.change_mode(self.recorder.auto_ack_mode)
+                self.session.change_mode(FOREIGN_AUTO_ACK)
             return
         one_by_one = len(manual) == 1 and manual[0].prefetch == 1 and len(self.held) <= 1
         if self.session.mode != FOREIGN or not (self.held or len(consumers) > 1):

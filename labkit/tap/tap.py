@@ -1,9 +1,8 @@
 """Give any AMQP 0-9-1 client an address where a ledger records what it does, and where faults can strike it."""
 
 import asyncio
-import contextlib
 import ssl
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 import pika
@@ -15,9 +14,7 @@ from labkit.brokers.ownership import Ownership
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.ledger.dead_ends import record_dead_ends
-from labkit.ledger.evidence import AUTO_ACK, FOREIGN_AUTO_ACK
 from labkit.ledger.lab_actions import Action
-from labkit.ledger.session import Session
 from labkit.management.topology import Topology
 from labkit.tap.byte_forwarder import ByteForwarder
 from labkit.tap.fault_steps import InjectedFault, check_rate, checked_step
@@ -161,27 +158,6 @@ class Tap(TcpProxy):
                 connection.observer.report_if_opaque()
 
         self.call(follow)
-
-    @contextlib.contextmanager
-    def work_reported(
-        self, before_close: Callable[[Session, int | None], object] | None = None
-    ) -> Iterator[None]:
-        """Return a context manager within which the caller records the work of new auto-ack consumers.
-
-        The caller must record when those consumers start and finish their tasks. The tasks then count as in flight, and
-        as lost after a crash, instead of simply as delivered.
-
-        Args:
-            before_close: Called with a worker's session and process ID just before the end of its connection is
-                recorded. This is the last chance to record its work.
-        """
-        self._recorder.auto_ack_mode = AUTO_ACK
-        self._recorder.before_close = before_close
-        try:
-            yield
-        finally:
-            self._recorder.auto_ack_mode = FOREIGN_AUTO_ACK
-            self._recorder.before_close = None
 
     def _watch_work(self, watcher: WorkWatcher) -> None:
         """Let the watcher add the work of its consumers to the current ledger."""

@@ -16,7 +16,6 @@ from labkit.base.log import ignoring, logger
 from labkit.base.words import as_text
 from labkit.errors import TaskError
 from labkit.ledger import Kind, Ledger, Outcome
-from labkit.ledger.evidence import FOREIGN_AUTO_ACK
 from labkit.ledger.ledger import MAX_GAPS
 from labkit.ledger.routing import MAX_TASKS
 from labkit.ledger.session import Session
@@ -102,8 +101,6 @@ class TrafficRecorder:
         """
         self.parallel = parallel
         self.trusts_shared_limits = False  # see ``LimitTracker``
-        self.auto_ack_mode = FOREIGN_AUTO_ACK  # for clients that subscribe with automatic acknowledgement
-        self.before_close: Callable[[Session, int | None], object] | None = None  # see ``Tap.work_reported``
         self.watcher: WorkWatcher | None = None  # for the current ledger
         self._record_in(ledger)
         self.queues: TaskQueues = TaskQueues(queues)

@@ -1,7 +1,6 @@
 """A learner's broken worker.py is diagnosed from evidence, and a worker that is merely unusual is left alone."""
 
 import asyncio
-import contextlib
 import sys
 from functools import partial
 from pathlib import Path
@@ -11,7 +10,6 @@ from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
 from labkit.errors import BrokenProgramError, ProgramError, WaitTimeoutError
-from labkit.exercises import lesson_02
 from labkit.ledger import Outcome
 from labkit.programs.startup_watch import StartupWatch
 from labkit.tap.proxied_connection import ProxiedConnection
@@ -254,13 +252,10 @@ def test_an_auto_ack_worker_with_other_words_never_has_false_losses(lab, write_w
     crash = "    if method.delivery_tag == 3:\n        os._exit(1)\n    print('done', body)\n"
     write_worker({ACK: crash, ", work)": ", work, auto_ack=True)"})
     ledger = lab.ledger
-    refusal = (
-        contextlib.nullcontext() if is_probed else pytest.raises(BrokenProgramError, match="done b'same'")
-    )
-    with refusal, lesson_02.read_logs(lab):
-        (ben,) = lab.program("worker.py" if is_probed else [sys.executable, "worker.py"], consumers="tasks")
-        lab.publish("tasks", [tasks.Task(str(number), b"same") for number in range(3)])
-        ben.wait(FOREVER)
+    (ben,) = lab.program("worker.py" if is_probed else [sys.executable, "worker.py"], consumers="tasks")
+    lab.publish("tasks", [tasks.Task(str(number), b"same") for number in range(3)])
+    ben.wait(FOREVER)
+    lab.finish()
     counts = ledger.counts()
     assert (counts.done, counts.lost, counts.handed_over) == ((2, 1, 0) if is_probed else (0, 0, 3))
 

@@ -10,7 +10,6 @@ import pytest
 from pika.adapters.thread_safe_connection import Channel
 
 from labkit.clients.connection_classes import advice_for_error
-from labkit.exercises.lesson_02.worker_logs import FollowedWorker
 from labkit.ledger import Kind, Ledger
 from labkit.programs import suspicions
 from labkit.programs.awaited_lines import AwaitedLine
@@ -107,22 +106,6 @@ def test_a_wait_ends_if_the_worker_cannot_get_the_task(name, number, mode, expec
         verdict(AwaitedLine(name, f"started b'task {number}", "", "started").diagnose_task(ledger))
         == expected
     )
-
-
-def test_each_complete_sent_line_finishes_exactly_one_task():
-    for seed in SEEDS:
-        rng = random.Random(seed)
-        bodies = rng.choices([b"task 1", b"task 10", b"task 1 ..", "é's".encode()], k=8)
-        spell = rng.choice([repr, bytes.decode])
-        output = "".join(f"started {spell(body)}\nsent {spell(body)}\n" for body in bodies)
-        ledger = delivered_to_ada(bodies)
-        program = SimpleNamespace()
-        worker = FollowedWorker(program, ledger)
-        for length in sorted(rng.sample(range(len(output) + 1), 10)):
-            program.output = output[:length]
-            worker.record(ledger.session("Ada"))
-            done = program.output.count("\n") // 2
-            assert ledger.finished_by("Ada") == list("12345678"[:done]), seed
 
 
 def test_reports_are_counted_once_wherever_a_read_cuts_them(tmp_path):

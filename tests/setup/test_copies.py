@@ -10,7 +10,7 @@ from support.base.full_disk import files_in, filling_disk
 from support.commands.terminal import ROOT
 
 from labkit.errors import SetupError, UsageError
-from labkit.setup.lesson_copies import FORMER_NAMES, NOTEBOOKS, Copies
+from labkit.setup.lesson_copies import NOTEBOOKS, Copies
 
 
 def notebook(*sources, outputs=()):
@@ -142,71 +142,13 @@ def test_reset_all_resets_every_lesson(copies, folders):
     ]
 
 
-NEW_NAME = "03b_nack_reject_and_requeue.ipynb"
-OLD_NAME = "03b_answers_and_patience.ipynb"
-
-
-@pytest.fixture
-def former(folders, copies):
-    """The learner's copy of a lesson that has been renamed since the last refresh."""
-    originals, mine = folders
-    nbformat.write(notebook("first version"), originals / OLD_NAME)
+def test_the_copy_of_a_lesson_that_was_renamed_is_left_alone(copies, mine, original):
+    before = mine.read_bytes()
+    renamed = original.rename(original.with_stem(f"{original.stem}_renamed"))
     copies.refresh()
-    (originals / OLD_NAME).unlink()
-    update(originals / NEW_NAME)
-    return mine / OLD_NAME
-
-
-def copies_of_03b(former):
-    return sorted(path.name for path in former.parent.glob("03b*"))
-
-
-def test_former_names_belong_to_existing_lessons():
-    assert all((NOTEBOOKS / name).exists() for name in FORMER_NAMES)
-
-
-def test_an_untouched_copy_of_a_renamed_lesson_is_replaced(copies, former, capsys):
-    copies.refresh()
-    assert copies_of_03b(former) == [NEW_NAME]
-    assert NEW_NAME in capsys.readouterr().out
-
-
-def test_the_answers_in_a_copy_of_a_renamed_lesson_are_backed_up(copies, former, capsys):
-    answer = nbformat.v4.new_output("stream", text="my answer")
-    nbformat.write(notebook(*sources(former), outputs=[answer]), former)
-    copies.refresh()
-    backup, current = copies_of_03b(former)
-    assert current == NEW_NAME and not former.exists()
-    assert "my answer" in former.with_name(backup).read_text()
-    assert backup in capsys.readouterr().out
-
-
-@pytest.mark.parametrize("called", ["03b", OLD_NAME, NEW_NAME])
-def test_an_edited_copy_of_a_renamed_lesson_stays_until_it_is_reset(called, copies, former, capsys):
-    nbformat.write(notebook("my own"), former)
-    copies.refresh()
-    assert sources(former) == ["my own"]
-    assert sources(former.with_name(NEW_NAME)) == ["second version"]
-    said = capsys.readouterr().out
-    assert NEW_NAME in said and "labkit reset 03b" in said
-    ((copy, backup),) = copies.reset(called)
-    assert copy.name == NEW_NAME and sources(backup) == ["my own"]
-    copies.refresh()
-    assert not former.exists() and capsys.readouterr().out == ""
-
-
-def test_a_former_name_forwards_for_as_long_as_a_copy_links_to_it(copies, former, mine, capsys):
-    nbformat.write(notebook(f"[next lesson]({OLD_NAME})"), mine)
-    copies.refresh()
-    capsys.readouterr()
-    copies.refresh()
-    assert capsys.readouterr().out == ""
-    nbformat.validate(nbformat.read(former, as_version=4))
-    (text,) = sources(former)
-    assert f"]({NEW_NAME})" in text
-    mine.unlink()
-    copies.refresh()
-    assert copies_of_03b(former) == [NEW_NAME]
+    copies.reset("all")
+    assert mine.read_bytes() == before
+    assert mine.with_name(renamed.name).exists()
 
 
 def test_the_error_for_an_unknown_lesson_lists_the_existing_ones(copies):

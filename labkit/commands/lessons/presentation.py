@@ -28,7 +28,6 @@ PLUGIN_SETTINGS: dict[str, dict[str, object]] = {
     "jupyterlab-slideshow/plugin": {"active": True},
     # Slides need this mode, and JupyterLab fails if it is switched on while a notebook is loading.
     "@jupyterlab/notebook-extension/tracker": {"windowingMode": "none"},
-    "@jupyterlab/apputils-extension/themes": {},  # resets the font sizes that earlier releases set here
 }
 NOTES = MINE / "speaker-notes.html"
 SAVED_NOTES = FileKind(

@@ -1,64 +1,20 @@
-"""Lesson 00: a check of the setup, and exercises on the worker's function, publishing and fetching."""
+"""Lesson 00: exercises on the worker's function, publishing and fetching."""
 
 import contextlib
 import functools
-import html
 import io
-import json
-import platform
-import time
 from collections.abc import Iterable
-from importlib.metadata import version
 from typing import Any
 
-from labkit.base.notebook import show
-from labkit.errors import WaitTimeoutError
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.harness import FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import try_worker
 from labkit.lab import Lab
-from labkit.lesson import card, page, tested_versions
 from labkit.tap import amqp_events
 
 texts = Texts("lesson_00")
 (pager,) = texts.questions("pager")
-MESSAGE_TIMEOUT = 10.0  # seconds that a message may take; it takes a few milliseconds
-
-
-def all_is_well(lab: Lab) -> None:
-    """Send a message through RabbitMQ, ask the management API, and show versions, addresses and the time it took.
-
-    Raises the lab's error for what does not work: BrokerDownError, AccessRefusedError, ManagementError and others.
-    """
-    began = time.perf_counter()
-    with lab.channel("checks") as channel:
-        declared = channel.queue_declare("", exclusive=True, arguments={"x-queue-type": "classic"})
-        queue = str(declared.method.queue)
-        channel.basic_publish(exchange="", routing_key=queue, body=b"there and back")
-        _, _, body = next(channel.consume(queue, inactivity_timeout=MESSAGE_TIMEOUT))
-    if body != b"there and back":
-        raise WaitTimeoutError(
-            f"The test message wasn't delivered within {MESSAGE_TIMEOUT:g} s.",
-            do="Run `python3 -m labkit doctor` in a terminal to find out why.",
-            limit=MESSAGE_TIMEOUT,
-        )
-    milliseconds = (time.perf_counter() - began) * 1000
-    running = lab.management.overview().rabbitmq_version
-    rows = [
-        f"RabbitMQ {running} ({lab.broker.kind}) at {lab.broker.address()}",
-        tested_versions(running),
-        f"Python {platform.python_version()}, pika {version('pika')}",
-        f"A test message made the round trip in {milliseconds:.0f} ms.",
-    ]
-    _, address = page(lab, "overview")
-    style = "color:inherit; text-decoration:underline"
-    link = f'<a href="{html.escape(address)}" target="_blank" style="{style}">Open the management UI</a>'
-    lines = [html.escape(row) for row in rows] + ([link] if address else [])
-    show(
-        "\n".join(["✔ Everything is working", *rows]),
-        card("right", "✔ Everything is working", "<br>".join(lines)),
-    )
 
 
 def queue_lengths(lab: Lab, queues: Iterable[str]) -> dict[str, int]:
@@ -123,9 +79,8 @@ _TASKS = ("email 7", "Grüße …", "")
 
 
 def _expect_task(task: str, body: bytes) -> None:
-    """Raise Wrong unless the body is this text, plain or as JSON, which earlier versions of the lesson asked for."""
-    accepted = (task.encode(), json.dumps(task).encode(), json.dumps(task, ensure_ascii=False).encode())
-    expect(body in accepted, f"Your function published {body!r} instead of the task, {task!r}.")
+    """Raise Wrong unless the body is this text."""
+    expect(body == task.encode(), f"Your function published {body!r} instead of the task, {task!r}.")
 
 
 @texts.exercise

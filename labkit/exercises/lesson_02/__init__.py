@@ -7,7 +7,6 @@ from labkit import tasks
 from labkit.base.words import some
 from labkit.brokers import faults
 from labkit.clients.worker_settings import Ack
-from labkit.exercises.lesson_02.worker_logs import read_logs as read_logs
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, FunctionTrial
 from labkit.exercises.shared.texts import Texts

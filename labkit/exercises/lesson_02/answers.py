@@ -49,21 +49,6 @@ def ask_ui_question(lab: Lab, queue: str, auto_ack_tags: Callable[[], list[str]]
     )
 
 
-def check_look(lab: Lab, auto_ack_tags: Callable[[], list[str]], queue: str) -> None:
-    """Check the results for “See it in the management UI”."""
-    lab.wait(
-        lambda: auto_ack_tags() and lab.management.queue(queue).unacknowledged == 50,
-        "RabbitMQ to report both workers",
-    )
-    at_risk = [worker.name for worker in lab.active if worker.ack == "automatic"]
-    claims: Claims = {
-        "only one of the consumers uses automatic acknowledgement": (auto_ack_tags(), at_risk),
-        "RabbitMQ still has 50 of the 100 tasks": (lab.management.queue(queue).unacknowledged, 50),
-        "no messages are ready": (lab.depth(queue)[0], 0),
-    }
-    lesson.claims(lab, claims)
-
-
 def reveal_deploy(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> None:
     """Show the outcome for “Does a deployment lose messages too?”"""
     prediction.reveal(

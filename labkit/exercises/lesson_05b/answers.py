@@ -124,7 +124,6 @@ def ask_ui_question(lab: Lab) -> None:
 
 def reveal_tiny(lab: Lab, prediction: Prediction, comparison: Comparison) -> None:
     """Show the outcome for “Tiny tasks and a distant broker”."""
-    # Copies of this lesson from earlier releases pass a different latency.
     facts = comparison[0].facts
     round_trip = 2 * facts.conditions.latency
     work = fmean(task.cost for task in facts.tasks) * facts.conditions.seconds_per_dot

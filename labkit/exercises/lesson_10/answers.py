@@ -16,13 +16,11 @@ from labkit.ledger.connections import Closure
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 
-# Released notebooks have these values, and don't pass them.
-PASSWORD = "open-sesame"
-CARD = "4000 1234"
+# The key of this attempt in the notebook's results.
 CARELESS = "the attacker's server, careless client"
 
 
-def reveal_wire(lab: Lab, prediction: Prediction, text: str, password: str, order: str = CARD) -> None:
+def reveal_wire(lab: Lab, prediction: Prediction, text: str, password: str, order: str) -> None:
     """Show the outcome for “What can an eavesdropper read?”"""
     readable = []
     if _contains(text, order):
@@ -45,7 +43,7 @@ def _contains(text: str, secret: str | bytes) -> bool:
     return lesson_10.readable(secret.encode() if isinstance(secret, str) else secret) in text
 
 
-def check_tls(lab: Lab, text: str, password: str = PASSWORD, order: str = CARD) -> None:
+def check_tls(lab: Lab, text: str, password: str, order: str) -> None:
     """Check the results for “Encrypt the connection with TLS”."""
     claims: Claims = {
         "the password isn't readable": not _contains(text, password),

@@ -36,12 +36,7 @@ def reveal_wait(lab: Lab, prediction: Prediction, waits: dict[str, float]) -> Ma
         outcome = "about twice as long"
     else:
         outcome = f"{times:.1f} times as long"
-    # Copies of the lesson from release 0.8 have labels such as "50% busy".
-    labels = [label.replace(" busy", " utilization") for label in waits]
-    results = [
-        f"{duration(milliseconds / 1000)} at {label}"
-        for label, milliseconds in zip(labels, averages, strict=True)
-    ]
+    results = [f"{duration(milliseconds / 1000)} at {label}" for label, milliseconds in waits.items()]
     prediction.reveal(
         outcome,
         "Every so often, several orders arrive together. Workers that are idle half the time clear that"

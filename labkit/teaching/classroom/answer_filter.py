@@ -101,13 +101,12 @@ def _best_match(message: Mapping[str, Any], lessons: list[LessonTexts]) -> Lesso
 
 
 def _clues(message: Mapping[str, Any], lesson: LessonTexts) -> tuple[bool, ...]:
-    """Return which signs point to this lesson, the most reliable first. Release 0.8 only sends the file's name."""
+    """Return which signs point to this lesson, the most reliable first."""
     file = str(message.get("lesson") or "")
     return (
         bool(lesson.lab) and message.get("lab") == lesson.lab,
         file == lesson.name,
         file.startswith(lesson.name),
-        file[:1].isdigit() and file.partition("_")[0] == lesson.name.partition("_")[0],
     )
 
 

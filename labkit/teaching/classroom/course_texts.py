@@ -15,7 +15,6 @@ from labkit.exercises.shared.recorded_runs import FOLDER
 from labkit.exercises.shared.texts import SECTION
 from labkit.lesson.lesson_file import LAB_NAME
 from labkit.setup.course_folder import notebooks_in, read_notebook, source_of
-from labkit.teaching.classroom.retired_texts import PREDICTIONS, TITLES
 
 NUMBER = r"\d[\d.,]{0,20}"
 MAGIC = re.compile(r"^([ \t]*)(?:\w+ = )?[%!](?![ =]).*", re.MULTILINE)  # a line that only IPython can parse
@@ -125,9 +124,6 @@ def _add_texts_of_the_lab(lesson: LessonTexts, package: str, checked: list[str])
     for name in own_files:
         with ignoring(OSError):
             lesson.sources.append(read_text(FOLDER / name))
-    lesson.titles += map(re.escape, TITLES.get(package, ()))
-    for fields in PREDICTIONS.get(package, ()):
-        lesson.forms.append(Form(**fields | {"question": re.escape(fields["question"])}))
 
 
 def _nodes(sources: list[str]) -> Iterator[ast.AST]:

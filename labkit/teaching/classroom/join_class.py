@@ -17,7 +17,6 @@ from labkit.errors import AccessRefusedError, BrokerError, SetupError, UsageErro
 from labkit.lesson import votes
 from labkit.setup.find_programs import find_rabbitmq
 from labkit.teaching.classroom.address import with_port
-from labkit.teaching.classroom.roster import CLASS
 
 PATH, CODE = "/hub/join", "X-Class-Code"  # the page of the hub that answers, and the header with the code
 ANSWER_TIMEOUT = 10.0  # seconds
@@ -87,6 +86,7 @@ def join(address: str, code: str, trusted: str, home: Path) -> dict[str, str]:
         directions = json.loads(answer.data)
         certificate, name, password = (str(directions[key]) for key in ("authority", "name", "code"))
         amqp, management = int(directions["amqp"]), int(directions["management"])
+        labs, alone, votes_vhost = directions["labs"], directions["alone"], directions["votes"]
     except (ValueError, TypeError, KeyError) as error:
         raise SetupError(
             f"The server at {address} isn't running a class.",
@@ -95,8 +95,6 @@ def join(address: str, code: str, trusted: str, home: Path) -> dict[str, str]:
     write_private(authority := home / "class-authority.pem", certificate)
     user = quote(name, safe="")
     broker = f"amqps://{user}:{quote(password, safe='')}@{with_port(host, amqp)}"
-    # A class of an earlier release says nothing of these.
-    labs, alone, votes_vhost = (directions.get(key, "") for key in ("labs", "alone", "votes"))
     return {
         "LABKIT_BROKER": "remote",
         "LABKIT_AMQP_URL": f"{broker}/{user}",
@@ -106,7 +104,7 @@ def join(address: str, code: str, trusted: str, home: Path) -> dict[str, str]:
         "LABKIT_NAME": name,
         "LABKIT_CA": str(authority),
         "LABKIT_ALONE": str(alone) if _has_rabbitmq() else "",
-        votes.CLASS: trusting(f"{broker}/{quote(str(votes_vhost or CLASS), safe='')}", authority),
+        votes.CLASS: trusting(f"{broker}/{quote(str(votes_vhost), safe='')}", authority),
         votes.SENDER: secrets.token_hex(8),
     }
 

@@ -32,8 +32,6 @@ def update_folder(folder: Path, *, for_teacher: bool = False) -> None:
     overview.write_overview(folder)
     (folder / COOKIE_SECRET).parent.mkdir(exist_ok=True)
     if for_teacher:
-        # The teacher's page of earlier releases.
-        (folder / "class.ipynb").unlink(missing_ok=True)
         overview.write_plans(folder)
 
 

@@ -27,13 +27,15 @@ from labkit.setup.course_folder import (
     notebooks_in,
     read_notebook,
 )
-from labkit.teaching.course.released_experiments import RELEASED_EXPERIMENTS
 
 # A call of the lab's code that has fixed text or checks about one experiment.
 ANSWER = re.compile(r"\banswers_\w+\.(?:reveal_\w+|check_\w+|ask_ui_question)\b")
 PREDICTS = "predict("
 # Renumbering a lesson doesn't change its experiments.
 LAB_NAME = re.compile(r"(?<=\bLab\()'[^']*'")
+# A course keeps the lessons that it was made with. These results of ``experiment_digest`` belong to experiments of
+# release 0.10 that differ from today's, but that the lab's answers still describe.
+RELEASED_EXPERIMENTS = {"19ad552ef0a0"}  # lesson 14, reveal-night
 
 
 def make_original(path: Path) -> None:

@@ -57,18 +57,17 @@ class Checked:
     workers: int
     prefetch: int | None
     tasks: int
-    # The defaults are for programs from an earlier release, which had no ``all_tasks`` and ``all_95``.
-    all_tasks: int = 0
-    speed_up: float = 0.0
-    longer: float = 0.0
-    all_95: float = 0.0
-    planned_median: float = 0.0
-    planned_95: float = 0.0
-    model_median: float = 0.0
-    model_95: float = 0.0
-    broker_median: float = 0.0
-    broker_95: float = 0.0
-    knows_waits: bool = True
+    all_tasks: int
+    speed_up: float
+    longer: float
+    all_95: float
+    planned_median: float
+    planned_95: float
+    model_median: float
+    model_95: float
+    broker_median: float
+    broker_95: float
+    knows_waits: bool
 
     @property
     def shown(self) -> bool:

@@ -1,6 +1,5 @@
-"""Lesson 00 confirms that the lab works, or raises the error; its checks refuse typical mistakes."""
+"""Lesson 00's checks refuse typical mistakes."""
 
-import json
 from functools import partial
 from pathlib import Path
 
@@ -9,29 +8,11 @@ import pytest
 from support.notebooks.exercise_answers import accepted, refused, variant
 from support.waiting import PATIENCE
 
-from labkit.errors import ManagementError
 from labkit.exercises import Mark, lesson_00
 
 NOTEBOOK = Path(__file__).parents[3] / "notebooks" / "00_start_here.ipynb"
 ACK, PUBLISH = "channel.basic_ack(method.delivery_tag)", 'basic_publish("", queue, task)'
 GET = "method, properties, body = channel.basic_get(queue, auto_ack=True)"
-
-
-def test_all_is_well_confirms_a_working_lab(lab, capsys):
-    lesson_00.all_is_well(lab)
-    said = capsys.readouterr().out
-    assert said.startswith("✔ Everything is working\nRabbitMQ ")
-    assert "round trip" in said
-
-
-def test_all_is_well_raises_the_error_if_the_management_api_does_not_answer(lab, monkeypatch, capsys):
-    def refused():
-        raise ManagementError("The management API does not answer.")
-
-    monkeypatch.setattr(lab.management, "overview", refused)
-    with pytest.raises(ManagementError):
-        lesson_00.all_is_well(lab)
-    assert "Everything is working" not in capsys.readouterr().out
 
 
 # ---------------------------------------------------------------- work
@@ -102,14 +83,8 @@ def test_the_program_with_its_three_mistakes_is_refused(broker):
     assert lesson_00.send.check(names["send"]).mark is Mark.WRONG
 
 
-@pytest.mark.parametrize(
-    "publish",
-    [
-        'channel.basic_publish(exchange="", routing_key=queue, body=task, properties=None)',
-        'import json; channel.basic_publish("", queue, json.dumps(task, ensure_ascii=False).encode())',  # as earlier
-    ],
-)
-def test_a_task_that_arrives_is_accepted(publish, broker):
+def test_a_task_that_arrives_is_accepted(broker):
+    publish = 'channel.basic_publish(exchange="", routing_key=queue, body=task, properties=None)'
     accepted(lesson_00.send, sent_by(publish))
 
 
@@ -139,11 +114,5 @@ def as_a_consumer(channel, queue, task):
     return received.decode()
 
 
-def with_json_as_in_earlier_lessons(channel, queue, job):
-    channel.basic_publish(exchange="", routing_key=queue, body=json.dumps(job))
-    return json.loads(channel.basic_get(queue, auto_ack=True)[2])
-
-
-@pytest.mark.parametrize("right", [as_a_consumer, with_json_as_in_earlier_lessons])
-def test_there_and_back_in_another_way_is_accepted(right, broker):
-    accepted(lesson_00.there_and_back, right)
+def test_there_and_back_in_another_way_is_accepted(broker):
+    accepted(lesson_00.there_and_back, as_a_consumer)

@@ -16,37 +16,6 @@ from labkit.results.one_run.run import Run
 
 # ---------------------------------------------------------------- what the experiments measure
 
-AUTO_ACK_WORKER = """\
-import os, time, pika
-
-def work(channel, method, properties, body):
-    print("started", body)
-    time.sleep(600 if b"task 3" in body else 0)
-    print("sent", body)
-
-channel = pika.Connection(pika.URLParameters(os.environ["AMQP_URL"])).channel()
-channel.basic_consume("logged", work, auto_ack=True)
-time.sleep(600)
-"""
-
-
-def test_a_workers_log_shows_which_tasks_a_crash_has_lost(lab):
-    def start(name):
-        lab.publish(lab.queue("logged"), tasks.equal(5))
-        return lab.program([sys.executable, "-c", AUTO_ACK_WORKER], names=[name], consumers="logged")[0]
-
-    with lab.tap():
-        with lesson_02.read_logs(lab):
-            ben = start("Ben")
-            until(lambda: len(lab.ledger.spans()) == 3, lambda: f"Ben's third task: {ben.output}")
-            ben.kill()
-        run = lab.finish()
-        assert run.counts.done == 2
-        assert lesson_02.lost_tasks(run) == "tasks 3 to 5"
-
-        start("Ada")
-        until(lambda: lab.ledger.counts().handed_over == 5, "the tap to stop relying on logs")
-
 
 @pytest.mark.parametrize(
     ("lost", "said"),

@@ -171,7 +171,16 @@ def test_a_laptop_joins_a_class_at_an_ipv6_address(tmp_path):
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError:
         pytest.skip("IPv6 is turned off")
-    directions = {"name": "ada", "code": "abcdefgh", "authority": "PEM", "amqp": 5671, "management": 15671}
+    directions = {
+        "name": "ada",
+        "code": "abcdefgh",
+        "authority": "PEM",
+        "amqp": 5671,
+        "management": 15671,
+        "labs": [],
+        "alone": "",
+        "votes": "class",
+    }
     with proxy_at("::1", tmp_path, answer=json.dumps(directions).encode()) as proxy:
         verify(proxy, ssl.create_default_context(cafile=proxy.authority), "::1", "::1")
         joined = join_class.join(proxy.url, "abcdefgh", proxy.fingerprint, tmp_path)

@@ -10,7 +10,7 @@ import nbformat
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.project.releases import ROOT, lessons, released
+from support.project.releases import RELEASE, ROOT, lessons, released
 
 from labkit import lesson
 from labkit.exercises import on_call
@@ -24,7 +24,6 @@ from labkit.teaching.classroom.results import Results
 from labkit.teaching.classroom.roster import Roster
 
 ADA = "learner-01"
-RELEASE_0_8 = "b42f82c3"
 EXAMPLE = ROOT / "labkit" / "teaching" / "course" / "example"
 OWN_TEXT = "Zoë was here"
 LOST = {
@@ -134,10 +133,7 @@ def possible_answers(prediction):
 
 NOTEBOOK_CASES = [
     *(pytest.param(path, None, id=path.stem) for path in notebooks_in(NOTEBOOKS) + notebooks_in(EXAMPLE)),
-    *(
-        pytest.param(NOTEBOOKS / f"{name}.ipynb", RELEASE_0_8, id=f"0.8 {name}")
-        for name in lessons(RELEASE_0_8)
-    ),
+    *(pytest.param(NOTEBOOKS / f"{name}.ipynb", RELEASE, id=f"released {name}") for name in lessons(RELEASE)),
 ]
 
 
@@ -149,7 +145,7 @@ def test_every_prediction_and_exercise_counts_for_its_lesson_in_a_renamed_notebo
     cells = ["".join(cell["source"]) for cell in json.loads(text)["cells"] if cell["cell_type"] == "code"]
     if path.parent == EXAMPLE:
         monkeypatch.setenv(COURSE_VARIABLE, str(EXAMPLE))
-    # The file has another lesson's name, and no lab's name gives a hint, as on a laptop with release 0.8.
+    # The file has another lesson's name, and no lab's name gives a hint.
     monkeypatch.setenv("JPY_SESSION_NAME", "03_manual_acknowledgement.ipynb")
     room.omits = "lab"
     asked, titles = take(cells)
@@ -215,11 +211,10 @@ def test_a_learner_is_in_the_lesson_of_a_renamed_notebook(room, tmp_path, monkey
     ("file", "lesson_name"),
     [
         ("lecture-Copy1", "lecture"),
-        ("03b_answers_and_patience", "03b_nack_reject_and_requeue"),
         (OWN_TEXT, None),
     ],
 )
-def test_an_older_laptop_is_placed_by_its_file_name_as_far_as_that_goes(file, lesson_name):
+def test_a_notebook_without_a_lab_is_placed_by_its_file_name_as_far_as_that_goes(file, lesson_name):
     filtered = AnswerFilter().apply("asked", {"who": "a", "lesson": file, "question": ""})
     assert filtered.message.get("lesson") == lesson_name
 

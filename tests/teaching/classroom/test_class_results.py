@@ -179,20 +179,6 @@ def test_an_unsent_result_does_not_go_to_another_class_with_the_same_user_name(c
     assert unsent.exists() and "othercode" not in f"{unsent} {unsent.read_text()}"
 
 
-@pytest.mark.parametrize(("hub_user", "questions"), [(ADA, ["keep", "settle"]), ("", ["settle"])])
-def test_a_result_that_release_0_6_left_is_sent_only_if_its_class_is_known(
-    classroom, tmp_path, monkeypatch, caplog, hub_user, questions
-):
-    monkeypatch.setenv("JUPYTERHUB_USER", hub_user)
-    folder = tmp_path / ".labkit" / "unsent-results" / ADA
-    folder.mkdir(parents=True)
-    (folder / "1-000000-00.json").write_text(json.dumps(RESULT))
-    assert questions_received_up_to_a_new_result(classroom) == questions
-    if not hub_user:
-        (kept,) = tmp_path.rglob("1-000000-00.json")
-        assert str(kept.parent) in caplog.text
-
-
 def test_a_result_is_delivered_even_if_the_learners_folder_is_not_writable(classroom, monkeypatch):
     monkeypatch.setenv("LABKIT_HOME", __file__)
     with classroom.collecting():

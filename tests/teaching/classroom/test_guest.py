@@ -12,7 +12,16 @@ from labkit.errors import AccessRefusedError, SetupError
 from labkit.lesson import votes
 from labkit.teaching.classroom import join_class, tls_proxy
 
-DIRECTIONS = {"name": "learner-01", "code": "abcdefgh", "authority": "PEM", "amqp": 5671, "management": 15671}
+DIRECTIONS = {
+    "name": "learner-01",
+    "code": "abcdefgh",
+    "authority": "PEM",
+    "amqp": 5671,
+    "management": 15671,
+    "labs": [],
+    "alone": "",
+    "votes": "class",
+}
 
 
 @pytest.fixture
