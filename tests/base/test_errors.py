@@ -63,4 +63,4 @@ def test_every_error_keeps_its_text_and_fields_when_copied(classes, how):
 
 def test_the_members_of_every_class_can_be_listed(classes):
     members = {member.__name__: dict(inspect.getmembers(member)) for member in classes}
-    assert {"counts", "hold", "let_go"} <= members["Ledger"].keys()
+    assert {"counts", "locked"} <= members["Ledger"].keys()

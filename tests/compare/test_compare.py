@@ -20,6 +20,10 @@ from labkit.tap.tcp_proxy import TcpProxy
 
 untimed = settings(deadline=None)  # the machine may be busy
 SECONDS_PER_DOT = 0.02  # in the shared lab
+# It has what it takes to plan a comparison, but can't run one.
+NO_LAB = SimpleNamespace(
+    seconds_per_dot=0.1, version=None, has_hash_exchange=False, follows_one_experiment=True, race_observers=()
+)
 
 
 # ---------------------------------------------------------------- what a strategy is
@@ -219,9 +223,8 @@ def test_with_latency_each_window_of_prefetched_tasks_costs_a_round_trip(lab):
     ],
 )
 def test_invalid_settings_are_refused_before_anything_runs(strategies, workload, settings):
-    no_lab = SimpleNamespace(seconds_per_dot=0.1)
     with pytest.raises(UsageError):
-        compare(no_lab, strategies, tasks.workload(workload) if workload else [], **settings)
+        compare(NO_LAB, strategies, tasks.workload(workload) if workload else [], **settings)
 
 
 def test_a_comparison_after_a_timeout_contains_only_its_own_tasks(lab):
@@ -320,9 +323,9 @@ def test_an_invalid_delay_is_refused(broker, seconds):
 
 def announcement(workload, **settings):
     """Return what is printed before a comparison, which then fails because there is no lab."""
-    said, no_lab = [], SimpleNamespace(seconds_per_dot=0.1)
+    said = []
     with contextlib.suppress(AttributeError):
-        compare(no_lab, [Strategy(), Strategy(prefetch=1)], workload, on_progress=said.append, **settings)
+        compare(NO_LAB, [Strategy(), Strategy(prefetch=1)], workload, on_progress=said.append, **settings)
     return said
 
 

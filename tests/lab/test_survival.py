@@ -173,7 +173,7 @@ def test_a_new_experiment_begins_with_an_empty_ledger_and_keeps_the_queues(resta
 
 
 def test_a_lesson_can_start_again_after_its_broker_was_killed(broker):
-    quiet = {"broker": broker, "progress": False, "say": lambda text: None}
+    quiet = {"broker": broker, "progress": False, "on_progress": lambda text: None}
     left = Lab("test-left", **quiet)
     queue = left.queue("left", type="quorum")
     left.workers(2, queue)

@@ -232,7 +232,7 @@ def test_the_task_of_a_killed_process_is_redelivered_and_both_processes_are_in_t
         (ada,) = lab.processes(1, queue, names=["Ada"], prefetch=1)
         (ben,) = lab.processes(1, queue, names=["Ben"], prefetch=1, seconds_per_dot=3600)  # never finishes
         lab.publish(queue, tasks.equal(6, cost=2))
-        held = lab.ledger.seats
+        held = lab.ledger.worker_records
         lab.wait(lambda: "Ben" in held() and held()["Ben"].held, "Ben to have a task")
         ben.kill()
         run = lab.finish()

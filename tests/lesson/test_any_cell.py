@@ -202,7 +202,7 @@ def test_a_renamed_notebook_is_found(kernel):
     renamed.unlink()
 
 
-def test_sections_of_earlier_releases_go_on_with_the_same_experiment(kernel):
+def test_sections_that_are_not_independent_go_on_with_the_same_experiment(kernel):
     write(lesson(independent=False), kernel.path)
     kernel.run("workers")
     assert kernel.run("others") == "at work: ['Ada']\n"

@@ -4,34 +4,69 @@ import copy
 
 import nbformat
 import pytest
-from support.notebooks.changed_lessons import YOUR_VERSION, learner_in
+from support.notebooks.changed_lessons import YOUR_VERSION, learner_in, learner_with
 from support.notebooks.kernels import NOTEBOOK
 
 from labkit.lesson.cell_hooks import NOT_READY
 from labkit.lesson.cell_names import acts_on_lab
+from labkit.lesson.program_file import digest
 
 EXPERIMENT = "run-forgetful"
 OUTCOME = "claim-forgetful"
 THREE_EMAILS = ("count = 5", "count = 3")
+# The cells of a lesson whose experiment takes only a moment, by section.
+SECTIONS = [
+    {"set-up": 'import pika\nfrom labkit import Lab, lesson\nlab = Lab("copied-cells")'},
+    {
+        "read-numbers": """def read_metrics(channel):
+    queue = channel.queue_declare("tasks", passive=True).method
+    return f"{queue.message_count}, {queue.consumer_count}"
+""",
+        "predict-figures": 'shown = lesson.predict("Ready messages and consumers?", options=["5, 1", "0, 1"])',
+        EXPERIMENT: """def work(channel, method, properties, body):
+    done.append(body)
+
+count = 5
+done = []
+lab.queue("tasks")
+with pika.Connection(lab.parameters("forgetful")) as connection:
+    channel = connection.channel()
+    first = read_metrics(channel)
+    channel.basic_consume("tasks", work)
+    for number in range(count):
+        channel.basic_publish("", "tasks", f"email {number}")
+    lab.wait(lambda: len(done) == count, "all the emails")
+    last = read_metrics(channel)
+""",
+        OUTCOME: 'shown.reveal(last)\nlesson.claims(lab, {"all five tasks were processed": (len(done), 5)})',
+    },
+    {"watch-py": "%%writefile watch.py\nprint('watching')"},
+    {"close": "lab.close()"},
+]
 
 
 @pytest.fixture(scope="module")
-def lesson_08(broker, tmp_path_factory):
-    """This release's lesson 08 starts with an experiment that takes only a moment."""
-    with learner_in("08", tmp_path_factory.mktemp("lesson"), release="b42f82c3") as learner:
+def small_lesson(broker, tmp_path_factory):
+    notebook = nbformat.v4.new_notebook(metadata={"labkit": {"independent_sections": True}})
+    for section in SECTIONS:
+        notebook.cells.append(nbformat.v4.new_markdown_cell("## A section"))
+        for cell_id, source in section.items():
+            metadata = {"labkit": {"checksum": digest(source), "id": cell_id}}
+            notebook.cells.append(nbformat.v4.new_code_cell(source, id=cell_id, metadata=metadata))
+    with learner_with(notebook, tmp_path_factory.mktemp("lesson")) as learner:
         yield learner
 
 
 @pytest.fixture
-def learner(lesson_08):
+def learner(small_lesson):
     """A learner who has run the cells above the experiment. Any cell that a test adds is removed afterward."""
-    notebook = lesson_08.client.nb
+    notebook = small_lesson.client.nb
     cells = list(notebook.cells)
     for cell_id in ("watch-py", "read-numbers", "predict-figures"):
-        lesson_08.run(cell_id)
-    yield lesson_08
+        small_lesson.run(cell_id)
+    yield small_lesson
     notebook.cells = cells
-    nbformat.write(notebook, lesson_08.folder / NOTEBOOK)
+    nbformat.write(notebook, small_lesson.folder / NOTEBOOK)
 
 
 def duplicate(learner, how):
@@ -55,14 +90,14 @@ def test_an_edited_copy_takes_the_place_of_the_experiment(learner, how):
     assert "skipped" not in learner.run("copy", ("count = 5", "count = 1 / 0"))
     assert NOT_READY in learner.run(OUTCOME)
     learner.run(EXPERIMENT)
-    assert "What happened: 0, 1, 0" in learner.run(OUTCOME)
+    assert "What happened: 0, 1" in learner.run(OUTCOME)
 
 
 @pytest.mark.parametrize("how", ["unsaved", "saved"])
 def test_an_exact_copy_is_the_original_experiment(learner, how):
     duplicate(learner, how)
     learner.run("copy")
-    assert "What happened: 0, 1, 0" in learner.run(OUTCOME)
+    assert "What happened: 0, 1" in learner.run(OUTCOME)
 
 
 def test_a_function_stays_defined_during_a_visit_to_another_section(learner):

@@ -37,7 +37,7 @@ TWO_WORKERS = START.replace("(1,", "(2,").replace('"Ada"', '"Ada", "Ben"')
 
 
 def make_lesson(labels=True):
-    """Return a small lesson. Without ``labels`` its cells have no metadata, like those of earlier releases."""
+    """Return a small lesson. Without ``labels`` its cells have no metadata."""
     cells = []
     for section in [{"setup": SET_UP}, *SECTIONS]:
         cells.append(v4.new_markdown_cell("## A section"))
@@ -109,7 +109,7 @@ def vs_code(broker, tmp_path_factory):
             editor.run("close")
 
 
-@pytest.mark.parametrize("labels", [True, False], ids=["current copy", "earlier release"])
+@pytest.mark.parametrize("labels", [True, False], ids=["with metadata", "without metadata"])
 def test_vs_code_keeps_sections_apart(vs_code, labels):
     vs_code.open(make_lesson(labels))
     vs_code.run("start", TWO_WORKERS)

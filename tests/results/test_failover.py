@@ -45,7 +45,7 @@ def test_the_gap_follows_the_kill_even_if_the_new_leader_is_reported_late():
 
 def test_each_leader_has_its_term_and_how_far_the_log_was_committed():
     run = led((0.5, "b", 1, 5), (1.5, "b", 1, 9), (3.0, "", 0, 0), (5.5, "c", 2, 12), (6.0, "c", 2, 20))
-    before, after = Failover.of(run).reigns
+    before, after = Failover.of(run).terms
     assert (before.node, before.term, before.committed) == ("b", 1, 9)
     assert (after.node, after.term, after.committed, after.since) == ("c", 2, 20, 5.0)
 
@@ -66,7 +66,7 @@ def test_the_chart_reports_no_failover_if_the_leader_stayed():
 
 def test_a_sample_of_the_next_term_does_not_count_for_the_old_leader():
     run = led((0.5, "b", 1, 5), (1.5, "b", 2, 9), (5.5, "c", 2, 12))
-    assert [(reign.term, reign.committed) for reign in Failover.of(run).reigns] == [(1, 5), (2, 12)]
+    assert [(reign.term, reign.committed) for reign in Failover.of(run).terms] == [(1, 5), (2, 12)]
 
 
 def test_leaders_are_known_without_a_raft_term():

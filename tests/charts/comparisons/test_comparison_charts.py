@@ -12,6 +12,7 @@ from support.results import simulated_runs
 from support.results.simulated_runs import simulated, took, workload
 
 from labkit import charts
+from labkit.charts.drawing import text_metrics
 from labkit.charts.drawing.colours import SERIES, VERMILLION
 from labkit.charts.timelines import comparison_timeline
 from labkit.compare.saving import file_names, save
@@ -88,7 +89,7 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
         max_height = 400 if compact else 800  # each of the two classes has a panel with every strategy's name
     assert round(chart.get_figheight() * CSS_PIXELS) <= max_height
     renderer = chart.canvas.get_renderer()
-    with charts.text_metrics.without_glyph_warnings():
+    with text_metrics.without_glyph_warnings():
         boxes = [(text, text.get_window_extent(renderer)) for text in written(chart)]
     page = chart.bbox.padded(1)
     for text, box in boxes:
@@ -152,7 +153,7 @@ def test_a_timeline_of_plain_runs_does_not_call_an_incomplete_one_fast():
 
 def test_a_title_never_separates_a_time_from_its_unit():
     for tenths in range(8, 30):
-        lines = charts.text_metrics.fit("it took 5.4 s, or 20 ms more", tenths / 10)
+        lines = text_metrics.fit("it took 5.4 s, or 20 ms more", tenths / 10)
         assert any("5.4 s," in line for line in lines) and any("20 ms" in line for line in lines)
 
 

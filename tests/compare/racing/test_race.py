@@ -2,7 +2,6 @@
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from types import SimpleNamespace
 
 import pytest
 from support.waiting import FOREVER, PATIENCE, until
@@ -39,7 +38,7 @@ class Referee(RaceObserver):
         self.calls.append("race ends")
 
     def start(self, lab, strategies, workload, **settings):
-        settings = {"loads": False, "say": lambda _: None, **settings}
+        settings = {"loads": False, "on_progress": lambda _: None, **settings}
         self._future = self._executor.submit(lab.compare, strategies, workload, observers=[self], **settings)
         until(lambda: self.race or self._future.done(), "the race to begin")
 
@@ -116,7 +115,7 @@ def test_a_scheduled_crash_hits_every_strategy(lab, in_turn):
         faults=[Fault("crash", "worker-1", after=0.2)],
         in_turn=in_turn,
         loads=False,
-        say=lambda _: None,
+        on_progress=lambda _: None,
     )
     for result in results:
         assert result.done == 4
@@ -135,7 +134,7 @@ def test_a_fault_that_is_due_after_the_end_is_reported_as_too_late(lab):
 def test_a_run_waits_for_the_worker_that_replaces_a_crashed_one(lab):
     faults = [Fault("crash", "worker-1", after=0), Fault("join", after=1.5)]
     (result,) = lab.compare(
-        ["prefetch"], tasks.equal(3), speeds=[STUCK], faults=faults, loads=False, say=lambda _: None
+        ["prefetch"], tasks.equal(3), speeds=[STUCK], faults=faults, loads=False, on_progress=lambda _: None
     )
     assert [event.worker for event in result.run.ledger.events({Kind.CRASHED})] == ["worker-1"]
     assert len(result.run.ledger.delivered_to("worker-2")) == result.done == 3
@@ -232,13 +231,10 @@ def test_a_lane_never_inherits_the_counters_of_an_earlier_lanes_queue(lab):
     assert len(set(queues)) == len(queues) == 4
 
 
-def test_a_lane_and_a_stand_in_for_a_lab_can_run_a_comparison(lab):
-    methods = ("seconds_per_dot", "queue", "workers", "publish", "finish")
+def test_a_lane_can_run_a_comparison(lab):
     with lab.lane("mine") as lane:
-        stand_in = SimpleNamespace(**{name: getattr(lane, name) for name in methods})
-        for runner in (lane, stand_in):
-            results = compare(runner, ["round-robin", "prefetch"], [1, 1], loads=False)
-            assert [result.done for result in results] == [2, 2]
+        results = compare(lane, ["round-robin", "prefetch"], [1, 1], loads=False)
+        assert [result.done for result in results] == [2, 2]
 
 
 def test_a_lane_whose_tasks_are_done_keeps_its_result_when_the_race_is_stopped(lab, referee, monkeypatch):

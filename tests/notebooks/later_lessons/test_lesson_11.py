@@ -12,7 +12,6 @@ import pytest
 from support.notebooks.exercise_answers import written
 
 from labkit.exercises import lesson_11
-from labkit.exercises.lesson_11 import answers as answers_11
 from labkit.exercises.lesson_11.shop_effects import Shop
 from labkit.exercises.shared import recorded_runs
 from labkit.ledger import Kind
@@ -62,15 +61,6 @@ def test_an_order_fails_when_the_mail_server_does_not_answer(shop):
         do("1", ORDER)
 
 
-def test_the_solution_of_earlier_releases_still_refuses_a_different_order_with_a_used_id(shop):
-    do = module_of(answers_11.SAFE_ORDERS).do
-    do("1", ORDER)
-    do("1", dict(reversed(ORDER.items())))
-    with pytest.raises(ValueError, match="already belongs to a different order"):
-        do("1", {**ORDER, "customer": "max@example.org"})
-    assert shop.counts == {"picture": {"1": 1}, "sale": {"1": 1}, "email": {"1": 1}}
-
-
 @pytest.mark.parametrize(
     ("action", "client", "expected"),
     [
@@ -110,7 +100,6 @@ def test_the_shop_counts_emails_with_the_same_message_id_and_escapes_html(tmp_pa
         ]:
             send(shop, subject, name)
         assert shop.counts["email"] == {"1": 2, "2": 2}
-        assert shop.effects["mail"] == {"1": 2, "2": 1}, "as released notebooks expect"
         send(shop, "<script>order 3</script>")
         assert "<script>" not in shop._repr_html_() and "&lt;script&gt;order 3" in shop._repr_html_()
     finally:

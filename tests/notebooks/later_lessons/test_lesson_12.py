@@ -12,7 +12,7 @@ from support.notebooks.exercise_answers import accepted, refused, variant
 from support.notebooks.lessons import FOLDER
 from support.waiting import until
 
-from labkit import lesson, tasks
+from labkit import lesson
 from labkit.exercises import Mark, lesson_12
 from labkit.exercises.lesson_12 import answers as answers_12
 from labkit.exercises.shared import harness
@@ -51,13 +51,6 @@ def test_the_answer_in_the_management_ui_is_the_workers_prefetch(lab, monkeypatc
     monkeypatch.setattr(answers_12.random, "randint", lambda low, high: 4)
     answers_12.ask_ui_question(lab)
     until(lambda: questions[0]() == {4}, "RabbitMQ to report the prefetch")
-
-
-def test_the_number_of_messages_in_memory_is_the_brokers(lab):
-    queue = lab.queue("many")
-    lab.publish(queue, tasks.equal(1500, cost=0), confirms=False)
-    expected = {"1"} if lab.version >= (4,) else {"1500", "1,500"}
-    lab.wait(lambda: lesson_12.in_memory(lab, queue) == expected, f"the page to say {expected}")
 
 
 DO = "        do(body)\n"
@@ -116,56 +109,6 @@ def uses_a_pool(channel, queue, do):
 @pytest.mark.parametrize("worker", [rejects_failures, uses_a_pool])
 def test_a_fast_and_safe_worker_is_accepted_however_it_is_written(worker, broker):
     accepted(lesson_12.fast, worker, only=[False])
-
-
-ACK = "channel.basic_ack(method.delivery_tag, multiple=True)"
-
-
-@pytest.mark.parametrize(
-    ("changes", "said"),
-    [
-        ({"% 10": "% 1", ", multiple=True": ""}, "more than one for every ten"),
-        ({", multiple=True": ""}, "27 messages went back"),
-        ({"== 0": "== 1"}, "9 messages went back"),
-        ({"% 10": "% 2"}, "more than one for every ten"),
-        ({ACK: "print(body)"}, "Nothing was acknowledged"),
-        ({ACK: f"{ACK}; {ACK}"}, "PRECONDITION_FAILED"),
-    ],
-)
-def test_a_wrong_way_to_acknowledge_in_batches_is_refused(changes, said, broker):
-    refused(lesson_12.on_message, variant(lesson_12.on_message, changes), said)
-
-
-@pytest.mark.parametrize("last", [5, 30])
-def test_messages_that_could_not_be_redelivered_do_not_count_as_acknowledged(last, broker):
-    """The consumer is cancelled before all messages arrive, or before the rest can be redelivered."""
-
-    def on_message(channel, method, properties, body):
-        if method.delivery_tag % 10 == 0:
-            channel.basic_ack(method.delivery_tag)
-        if method.delivery_tag == last:
-            channel.basic_cancel(channel.consumer_tags[0])
-
-    refused(lesson_12.on_message, on_message, "cancel the subscription")
-
-
-def test_a_stall_between_two_callbacks_does_not_end_the_check(broker, monkeypatch):
-    quiet = harness.FunctionTrial.quiet
-    # After a garbage collection or on a busy machine, a short silence has always passed.
-    monkeypatch.setattr(
-        harness.FunctionTrial, "quiet", lambda trial, seconds: seconds < 0.5 or quiet(trial, seconds)
-    )
-
-    def on_message(channel, method, properties, body):
-        time.sleep(0.02)
-        if method.delivery_tag % 10 == 0:
-            channel.basic_ack(method.delivery_tag, multiple=True)
-
-    accepted(lesson_12.on_message, on_message)
-
-
-def test_one_acknowledgement_for_all_thirty_is_accepted(broker):
-    accepted(lesson_12.on_message, variant(lesson_12.on_message, {"% 10": "% 30"}))
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,6 @@ import nbformat
 from labkit.lesson.changed_card import TITLE
 from support.notebooks.kernels import client_of, kernel_of, problems, run, sections_of
 from support.notebooks.lessons import LESSONS, number_of
-from support.project.releases import released
 
 YOUR_VERSION = "so this result comes from your own version"
 # An edit to producer.py: pika's I/O thread falls behind, as on a busy machine, so "published" is printed too early.
@@ -81,15 +80,15 @@ def text_of(cell):
     return "\n".join(parts)
 
 
-@contextlib.contextmanager
-def learner_in(number, folder, release=None):
-    """Open the lesson with this number in a kernel that works in ``folder``, and run its setup cell.
-
-    With a ``release``, this is the copy that a learner has kept from that commit.
-    """
+def learner_in(number, folder):
+    """Return ``learner_with`` for the lesson with this number."""
     (path,) = (path for path in LESSONS if number_of(path) == number)
-    text = released(release, f"notebooks/{path.name}") if release else path.read_text(encoding="utf-8")
-    notebook = nbformat.reads(text, as_version=4)
+    return learner_with(nbformat.read(path, as_version=4), folder)
+
+
+@contextlib.contextmanager
+def learner_with(notebook, folder):
+    """Open the notebook in a kernel that works in ``folder``, and run its setup cell."""
     with kernel_of(client_of(notebook, folder)) as client:
         code_cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
         run(client, code_cells[0])

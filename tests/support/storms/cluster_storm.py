@@ -37,7 +37,7 @@ class ClusterStorm(Storm):
 
     def _kill_node(self, lab: Lab, queue: str) -> str:
         """Kill one of the three nodes, often the leader's, while tasks are published. It stays down for now."""
-        lab.broker.start(say=lambda _: None)
+        lab.broker.start(on_progress=lambda _: None)
         until(lambda: lab.management.queue(queue).online == lab.broker.nodes, "all replicas")
         for fault in [each for each in self.faults if each.step == "kill node"]:
             until(fault.struck, str(fault), PROVEN)  # now: a node that was killed may lead again later
