@@ -256,14 +256,14 @@ def shared_cluster(rabbitmq, tmp_path_factory):
     except LabError as error:
         missing_broker(error)
     yield cluster
-    cluster.delete(say=lambda _: None)
+    cluster.delete(on_progress=lambda _: None)
 
 
 @pytest.fixture
 def cluster(shared_cluster):
     """All three running, whatever the test before has done to them."""
     # The nodes share the cores with each other, and with the brokers of up to five other test processes.
-    shared_cluster.start(timeout=len(shared_cluster.nodes) * brokers.START_TIMEOUT, say=lambda _: None)
+    shared_cluster.start(timeout=len(shared_cluster.nodes) * brokers.START_TIMEOUT, on_progress=lambda _: None)
     return shared_cluster
 
 
