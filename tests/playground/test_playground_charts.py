@@ -12,7 +12,7 @@ from labkit.playground.chart_gallery import ChartGallery
 from labkit.playground.form import Form
 from labkit.tasks import equal
 
-RELEASED = Path(__file__).parents[1] / "released"
+STORED = Path(__file__).parents[1] / "stored"
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def test_the_tabs_have_the_waits_but_not_the_tasks_per_worker():
 
 
 def test_a_simulation_is_saved_with_its_waits_over_the_folder_of_an_earlier_release(tmp_path):
-    folder = shutil.copytree(RELEASED / "comparison-0.9.0", tmp_path / "results")
+    folder = shutil.copytree(STORED / "comparison-0.9.0", tmp_path / "results")
     files = save(simulate(["round-robin", "prefetch=2"], equal(8), workers=2), folder)
     assert {"waits.png", "waits.svg", "tasks-per-worker.png"} <= {path.name for path in files}
     assert all(path.stat().st_size for path in files)

@@ -22,7 +22,7 @@ from labkit.playground.markup import TABS
 from labkit.playground.page import Page
 from labkit.tasks import WORKLOADS
 
-RELEASED = Path(__file__).parents[1] / "released"
+STORED = Path(__file__).parents[1] / "stored"
 
 
 @dataclass(frozen=True)
@@ -338,7 +338,7 @@ def test_results_of_previous_settings_are_marked(page):
 def test_a_folder_of_an_earlier_release_opens(page):
     folder = Path("runs", "2026-01-01 09.00.00")
     folder.mkdir(parents=True)
-    shutil.copy(RELEASED / "run-format-3-012149a.jsonl", folder / "1-prefetch-1.jsonl")
+    shutil.copy(STORED / "run-format-3-012149a.jsonl", folder / "1-prefetch-1.jsonl")
     settings = {
         "workload": "equal",
         "options": {"count": 24, "cost": 4},

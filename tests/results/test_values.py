@@ -17,8 +17,8 @@ from labkit.errors import SavedRunError, UsageError
 from labkit.ledger import Kind
 from labkit.results.curves.curves import Dot
 
-RELEASED = ROOT / "tests" / "released"
-RACE = RELEASED / "comparison-format-4"
+STORED = ROOT / "tests" / "stored"
+RACE = STORED / "comparison-format-4"
 RESULTS = {
     "race": lambda: Comparison.load(RACE),
     "simulation": lambda: simulate(scenario="flood"),
@@ -69,7 +69,7 @@ def test_a_deep_copy_is_independent():
     assert (run.counts.published, twin.counts.published) == (28, 29)
 
 
-@pytest.mark.parametrize("folder", sorted(RELEASED.glob("comparison-*")), ids=lambda path: path.name)
+@pytest.mark.parametrize("folder", sorted(STORED.glob("comparison-*")), ids=lambda path: path.name)
 def test_a_released_comparison_reopens_with_its_numbers(folder):
     # The load balance now allows for the time that a crashed worker was gone.
     saved = pd.read_csv(folder / "comparison.csv").drop(columns=["spread_jain", "winner"])

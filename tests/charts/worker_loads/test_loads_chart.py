@@ -272,6 +272,6 @@ def test_a_saved_run_gives_the_same_picture(tmp_path):
 
 
 def test_a_run_saved_by_an_earlier_release_is_drawn_and_names_its_other_source():
-    chart = charts.loads(Run.load(Path(__file__).parents[2] / "released" / "run-format-3-tap.jsonl"))
+    chart = charts.loads(Run.load(Path(__file__).parents[2] / "stored" / "run-format-3-tap.jsonl"))
     assert chart.title == "Ben disconnected, and 1 task was redelivered to Ada"
     assert "ready from AMQP" in " ".join(words(chart))

@@ -20,7 +20,7 @@ from labkit.compare import Comparison, Fault, Result, simulate
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger
 
-SAVED_RUNS = sorted((ROOT / "tests" / "released").rglob("*.jsonl"))
+SAVED_RUNS = sorted((ROOT / "tests" / "stored").rglob("*.jsonl"))
 NAN = math.nan
 
 
