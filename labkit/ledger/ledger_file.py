@@ -2,7 +2,7 @@
 
 import json
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict
 from itertools import islice
 from numbers import Integral
@@ -24,8 +24,6 @@ from labkit.ledger.worker_setup import Change, Subscription, WorkerSetup
 from labkit.tasks import Task
 from labkit.tasks.task import MAX_PRIORITY
 
-# 1 had no delivery numbers, 2 had fewer kinds of events, 3 had no unpublished tasks, gaps, queue depths or
-# routing, 4 had no probed programs, notices or labels, and 5 had only a subscription for each worker's name.
 FORMAT = 6
 LONGEST_LINE = 100_000_000  # characters; the broker's counts of a long run with many workers are one line
 PREFETCH_RANGE = (0, 65_535)
@@ -94,9 +92,16 @@ def _plain_number(number: Any) -> float:
     return int(number) if isinstance(number, Integral) else float(number)
 
 
-def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
-    """Return the ledger that ``to_lines()`` wrote; SavedRunError if it is something else or damaged."""
-    number, started_at, complete, file_format = 0, None, False, FORMAT
+def from_lines(
+    lines: Iterable[str],
+    name: str = "The saved run",
+    upgrade: Callable[[Iterator[Any]], Iterator[Any]] = iter,
+) -> Ledger:
+    """Return the ledger that ``to_lines()`` wrote; SavedRunError if it is something else or damaged.
+
+    The parsed lines pass through ``upgrade``, which must yield them one by one, in the layout of ``FORMAT``.
+    """
+    number, started_at, complete = 0, None, False
     tasks: dict[str, Task | None] = {}
     pending: list[str] = []
     gaps: list[str] = []
@@ -107,16 +112,19 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     labels: dict[str, str] = {}
     cleanup: Cleanup | None = None
 
-    def events() -> Iterator[tuple[Any, ...]]:
-        nonlocal number, started_at, complete, file_format, gaps, depths, cleanup
-        count = 0
+    def entries() -> Iterator[Any]:
+        nonlocal number
         for number, line in enumerate(lines, 1):  # noqa: B007 (the error has it)
             _require(len(line) <= LONGEST_LINE, "the line is too long")
             entry = json.loads(line)
-            if "\\ud" in line:
-                entry = _without_surrogates(entry)
+            yield _without_surrogates(entry) if "\\ud" in line else entry
+
+    def events() -> Iterator[tuple[Any, ...]]:
+        nonlocal started_at, complete, gaps, depths, cleanup
+        count = 0
+        for entry in upgrade(entries()):
             if isinstance(entry, list):
-                at, kind, task_id, worker, note, delivery = entry if file_format > 1 else entry + [0]
+                at, kind, task_id, worker, note, delivery = entry
                 _require(task_id is None or task_id in tasks, f"task {task_id!r} is not listed")
                 _require(
                     isinstance(worker, str | None) and isinstance(note, str | None), "a name is not a string"
@@ -124,16 +132,13 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
                 count += 1
                 yield _finite(at), Kind[kind], task_id, worker, note, delivery
             elif "ledger" in entry:
-                file_format = entry["ledger"]
                 _require(
-                    file_format in range(1, FORMAT + 1),
-                    f"this version of the lab can't read format {file_format}",
+                    entry["ledger"] == FORMAT, f"this version of the lab can't read format {entry['ledger']}"
                 )
                 started_at = _finite(entry["started_at"])
                 gaps = [str(gap) for gap in entry.get("gaps", ())]
                 depths = _depths(entry.get("depths"))
-                routing.roster = _roster(entry)
-                routing.subscriptions.update(_subscriptions(entry))
+                routing.roster = Roster(map(_worker, _objects(entry, "workers")))
                 routing.queues = _queues(entry)
                 actions.extend(_actions(entry))
                 notices.extend(_notices(entry))
@@ -211,14 +216,8 @@ def _read_route(entry: dict[str, Any], routing: Routing) -> None:
         routing.add_task(entry["task"], queue, persistent, priority)
 
 
-def _roster(header: dict[str, Any]) -> Roster:
-    saved: list[Any] = _field(header, "workers", [])
-    return Roster(map(_worker, saved))
-
-
-def _worker(saved: Any) -> WorkerSetup:
+def _worker(saved: dict[str, Any]) -> WorkerSetup:
     """Return a worker's record from its entry in the header."""
-    _require(isinstance(saved, dict), "a worker is not an object")
     values = {name: _typed(name, saved.get(name), wanted) for name, wanted in _SETUP_TYPES.items()}
     if saved.get("subscription") is not None:
         values["subscription"] = _subscription(saved["subscription"])
@@ -275,12 +274,6 @@ def _typed(name: str, value: Any, wanted: Any) -> Any:
         fits = type(value) is wanted
     _require(fits, f"a worker's field {name!r} has an invalid value")
     return value
-
-
-def _subscriptions(header: dict[str, Any]) -> dict[str, Subscription]:
-    """Return all that formats 4 and 5 say about the workers."""
-    saved: dict[str, Any] = _field(header, "subscriptions", {})
-    return {worker: _subscription(fields) for worker, fields in saved.items()}
 
 
 def _subscription(saved: Any) -> Subscription:

@@ -5,7 +5,7 @@ name, and gets a record of its own.
 """
 
 import threading
-from collections.abc import Iterable, Iterator, MutableMapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -123,7 +123,7 @@ def _contradicts(known: WorkerSetup, seen: WorkerSetup) -> bool:
     return (known.ack, known.subscription.prefetch) != (seen.ack, seen.subscription.prefetch)
 
 
-class Subscriptions(MutableMapping[str, Subscription]):
+class Subscriptions(Mapping[str, Subscription]):
     """The subscription of the latest worker with each name, as a view of a roster."""
 
     def __init__(self, roster: Roster) -> None:
@@ -138,14 +138,6 @@ class Subscriptions(MutableMapping[str, Subscription]):
             if setup.subscription is not None:
                 return setup.subscription
         raise KeyError(name)
-
-    def __setitem__(self, name: str, subscription: Subscription) -> None:
-        self._roster.amend(name, subscription=subscription)
-
-    def __delitem__(self, name: str) -> None:
-        if not self._roster.named(name) or self._roster.named(name)[-1].subscription is None:
-            raise KeyError(name)
-        self._roster.amend(name, subscription=None)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self.copy())

@@ -88,7 +88,7 @@ class WorkerSetup:
     Attributes:
         name: The name that the run shows. A second live "Ada" is "Ada (2)", but a restarted one is "Ada" again.
         id: A number that no other worker of the run has, counting from 1.
-        kind: "thread", "process", "program" or "simulated". It's None if a run from an earlier release doesn't say.
+        kind: "thread", "process", "program" or "simulated". It's None if the run doesn't say.
         since: When the worker joined, in seconds since the ledger was created.
         subscription: Its ``queues``, ``prefetch`` count (0 for no limit), ``priority`` and ``concurrency``.
         handlers: The kinds of task that it had a handler for.

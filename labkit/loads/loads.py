@@ -9,7 +9,7 @@ lazy from pandas import DataFrame
 from labkit.base.words import plural
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger
-from labkit.loads.load import Balance, Load, total
+from labkit.loads.load import Balance, Load
 from labkit.loads.reconcile import Reconciliation, expected_loads, reconcile
 from labkit.loads.samples import Depth, QueueSample, Sample, SampledLoads
 
@@ -25,8 +25,8 @@ class Loads(SampledLoads):
             may include messages that aren't this run's.
         settled: True if the counts matched the lab's record or stopped changing before the timeout.
         problem: Why the last sample failed, or "" if it didn't.
-        statistics_age: How old this broker's statistics can be, in seconds. It is None in runs saved by earlier
-            releases, whose samples also have no ``api_depth``.
+        statistics_age: How old this broker's statistics can be, in seconds. If it is None, the samples have no
+            ``api_depth`` either.
         note: Anything else that a reader of these numbers has to know. It is part of a chart's description.
         origin: When the run's first task was published, on the samples' clock. It is None for a watch.
     """
@@ -89,37 +89,25 @@ class Loads(SampledLoads):
         """
         try:
             finals = [_load(**load) for load in saved["final"]]
-            samples = [_sample(*row) for row in saved["samples"]]
-            depths = saved.get("api_depths", [None] * len(samples))
-            if "balances" in saved:
-                samples = [_with_balances(*pair) for pair in zip(samples, saved["balances"], strict=True)]
-            if "queues" in saved:
-                samples = [_with_queues(*pair) for pair in zip(samples, saved["queues"], strict=True)]
-            age = saved.get("statistics_age")
+            columns = (saved[name] for name in ("samples", "balances", "api_depths", "queues"))
+            age = saved["statistics_age"]
             queues = None
-            if saved.get("total"):
-                queues = replace(_load(**saved["total"]), at_least=bool(saved.get("total_at_least")))
-            inexact = set(saved.get("at_least", _unaccounted_for(finals, queues)))
+            if saved["total"]:
+                queues = replace(_load(**saved["total"]), at_least=bool(saved["total_at_least"]))
+            inexact = set(saved["at_least"])
             return cls(
                 final={load.worker: replace(load, at_least=load.worker in inexact) for load in finals},
-                samples=[_with_depth(sample, depth) for sample, depth in zip(samples, depths, strict=True)],
+                samples=[_sample(*parts) for parts in zip(*columns, strict=True)],
                 total=queues,
-                settled=bool(saved.get("settled", True)),
-                problem=str(saved.get("problem", "")),
+                settled=bool(saved["settled"]),
+                problem=str(saved["problem"]),
                 statistics_age=None if age is None else float(age),
-                note=str(saved.get("note", "")),
+                note=str(saved["note"]),
             )
         except (KeyError, TypeError, ValueError, OverflowError) as error:
             raise SavedRunError(
                 "The broker's counts in this saved run are corrupted.", do="Save the run again."
             ) from error
-
-
-def _unaccounted_for(finals: Sequence[Load], queues: Load | None) -> list[str]:
-    """Return the workers whose totals may be too low, for a saved run that doesn't name them."""
-    if queues is not None and queues.agrees(total(finals)):
-        return []
-    return [load.worker for load in finals if load.stale or load.late]
 
 
 def _counts(load: Load) -> dict[str, Any]:
@@ -131,36 +119,25 @@ def _counts(load: Load) -> dict[str, Any]:
 
 
 def _sample(
-    time: float, ready: int, unacknowledged: int, loads: Sequence[Sequence[Any]], leader: str = "", *raft: Any
+    row: Sequence[Any], balances: Sequence[Any], depth: Sequence[int] | None, queues: Sequence[Sequence[Any]]
 ) -> Sample:
-    """Return a sample of a saved run."""
-    term, committed, *online = raft or (0, 0)
-    counted = tuple(_load(*row) for row in loads)
-    metrics = float(time), counted, int(ready), int(unacknowledged)
-    return Sample(*metrics, str(leader), int(term), int(committed), tuple(map(str, online)))
-
-
-def _with_depth(sample: Sample, depth: Sequence[int] | None) -> Sample:
-    """Return a sample of a saved run with its ``api_depth``."""
-    return sample if depth is None else replace(sample, api_depth=Depth(*map(int, depth)))
-
-
-def _with_queues(sample: Sample, rows: Sequence[Sequence[Any]]) -> Sample:
-    """Return a sample of a saved run with its ``queues``."""
-    queues = tuple(
-        QueueSample(str(name), None if depth is None else Depth(*map(int, depth)), tuple(map(str, consumers)))
-        for name, depth, consumers in rows
-    )
-    return replace(sample, queues=queues)
-
-
-def _with_balances(sample: Sample, balances: Sequence[Sequence[int] | None]) -> Sample:
-    """Return a sample of a saved run with the ``balance`` of each load."""
+    """Return a sample of a saved run, from its row and the parts that are saved beside it."""
+    time, ready, unacknowledged, counts, *raft = row
+    leader, term, committed, *online = raft or ("", 0, 0)
     loads = tuple(
-        load if balance is None else replace(load, balance=Balance(*map(int, balance)))
-        for load, balance in zip(sample.loads, balances, strict=True)
+        replace(_load(*load), balance=None if balance is None else Balance(*map(int, balance)))
+        for load, balance in zip(counts, balances, strict=True)
     )
-    return replace(sample, loads=loads)
+    metrics = float(time), loads, int(ready), int(unacknowledged)
+    cluster = str(leader), int(term), int(committed), tuple(map(str, online))
+    per_queue = tuple(
+        QueueSample(str(name), _depth(own), tuple(map(str, consumers))) for name, own, consumers in queues
+    )
+    return Sample(*metrics, *cluster, api_depth=_depth(depth), queues=per_queue)
+
+
+def _depth(saved: Sequence[int] | None) -> Depth | None:
+    return None if saved is None else Depth(*map(int, saved))
 
 
 def _load(worker: str, *counts: Any, **more: Any) -> Load:

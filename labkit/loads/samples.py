@@ -43,7 +43,7 @@ class Sample:
         api_depth: The ready and unacknowledged messages according to the management API, or None if a queue hasn't
             reported yet.
         queues: Each queue's ``name``, ``depth`` and ``consumers``, from the management API. It is empty if the API
-            listed none, and in runs saved before release 0.8.
+            listed none, or if the run didn't record them.
     """
 
     time: float

@@ -62,7 +62,7 @@ class LoadSeries:
         self.times = self._all_times[self._skipped :]
         self.samples = samples[self._skipped :]
         self.duration = max(self.times, default=0.0)
-        # Runs from earlier releases only have the number of ready messages that the lab asked for over AMQP.
+        # Without the API's depths, there is only the number of ready messages that the lab asked for over AMQP.
         self.ready_from_api = loads.statistics_age is not None
         self.ready = self._ready_curve(self.samples)
         self._presence = presence
@@ -236,7 +236,7 @@ class LoadSeries:
         """Return the time of the last sample that had the worker, if it never came back."""
         gone_at = None
         for index, load in reversed(list(enumerate(loads))):
-            # Earlier releases also marked a worker as stale after it had reconnected; its numbers kept changing.
+            # A worker whose numbers change later is still there, even if one of its channels has closed.
             if load is None or _is_connected(load) or load != loads[-1]:
                 break
             gone_at = self.times[max(index - 1, 0)]
@@ -244,7 +244,7 @@ class LoadSeries:
 
     def _between_connections(self, loads: Sequence[Load | None]) -> list[Period]:
         """Return when the API reported no channel for a worker that had one before, and has one again later."""
-        # Earlier releases kept a worker stale after it had reconnected, so their runs have no such periods.
+        # Only a load that isn't stale shows when a worker was back.
         connected = [index for index, load in enumerate(loads) if load and not load.stale]
         earlier = zip(periods(self.times), loads[: max(connected, default=0)], strict=False)
         return merged(period for period, load in earlier if load and not _is_connected(load))

@@ -6,12 +6,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labkit.base import paths
-from labkit.base.log import ignoring
 from labkit.base.user_files import folder_to_read
 from labkit.compare import Comparison, Result, Strategy, measure
 from labkit.compare.saving import save_with
-from labkit.errors import SavedRunError, UsageError
-from labkit.faults import JOIN
+from labkit.errors import SavedRunError
+from labkit.playground import folder_upgrade
 from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.settings import Settings
 from labkit.results.comparisons.comparison_folder import PROGRAM_FILE, SETTINGS_FILE, SNAPSHOT, listed_runs
@@ -58,7 +57,7 @@ def read(path: Path) -> SavedComparison:
             settings = Settings.from_dict(data)
         except (OSError, ValueError, TypeError, AttributeError) as error:
             raise SavedRunError(f"{file} can't be read: {error}.", do="Choose another folder.") from error
-        _name_workload(runs, settings)
+        folder_upgrade.name_workload(runs, settings)
     return SavedComparison(Comparison(tuple(_measured(run, settings) for run in runs)), settings, happened)
 
 
@@ -79,27 +78,13 @@ def saved_folders() -> list[Path]:
     return sorted(folders, key=lambda folder: folder.name, reverse=True)
 
 
-def _name_workload(runs: list[Run], settings: Settings) -> None:
-    """Give the runs of earlier releases the title and description that their charts need."""
-    if all("title" in run.about for run in runs):
-        return
-    with ignoring(UsageError):  # the workload's file may be gone
-        plan = settings.plan()
-        for run in runs:
-            run.about |= {"title": plan.title, "description": plan.description}
-
-
 def _measured(run: Run, settings: Settings | None) -> Result:
-    """Return the result of a saved run; what a run of an earlier release doesn't say comes from the settings."""
+    """Return the result of a saved run. A run that wasn't part of a comparison is measured against its own workers."""
     if run.facts.conditions.speeds:
         return Result.from_run(run)
     strategy = Strategy.from_settings(run.about.get("strategy", {"name": run.name}))
     workload = [task for task in map(run.ledger.task, run.ledger.task_ids()) if task is not None]
-    if settings is None:
-        speeds = strategy.team(list(run.facts.conditions.final_speeds.values()) or [1.0])
-        pace = run.about.get("seconds_per_dot", 0.0)
-    else:
-        joined = [1.0 for fault in run.about.get("faults", ()) if fault["what"] == JOIN]
-        speeds = strategy.team(settings.speeds) + joined
-        pace = 0.0 if settings.worker_kind == "command" else settings.seconds_per_dot
-    return measure(run, strategy, workload, speeds, pace)
+    if settings is not None:
+        return measure(run, strategy, workload, *folder_upgrade.speeds_and_pace(run, strategy, settings))
+    speeds = strategy.team(list(run.facts.conditions.final_speeds.values()) or [1.0])
+    return measure(run, strategy, workload, speeds, run.about.get("seconds_per_dot", 0.0))

@@ -468,10 +468,6 @@ class Settings:
     def to_dict(self) -> dict[str, Any]:
         """Return the settings as a dict that can be saved as JSON."""
         saved = {SAVED_KEYS.get(name, name): value for name, value in asdict(self).items()}
-        # Without these keys, earlier releases can still open a saved race.
-        for key in ("simulated", "focus"):
-            if not saved[key]:
-                del saved[key]
         return {**saved, "strategies": [strategy.settings() for strategy in self.strategies]}
 
     @classmethod

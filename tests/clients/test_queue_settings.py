@@ -75,7 +75,7 @@ def test_invalid_settings_are_refused_by_name(settings, named):
 def test_the_settings_of_each_consumer_are_saved(tmp_path):
     subscription = Subscription.of_consumers(["bulk", "urgent"], [1, 10], [None, 5], concurrency=4)
     ledger = Ledger()
-    ledger.routing.subscriptions["Ada"] = subscription
+    ledger.routing.roster.amend("Ada", subscription=subscription)
     loaded = Run.load(Run("saved", ledger).save(tmp_path / "run.jsonl")).ledger.routing.subscriptions["Ada"]
     assert loaded == subscription
     assert (loaded.prefetch, loaded.priority, loaded.priority_of("urgent")) == (10, None, 5)

@@ -41,8 +41,8 @@ def test_a_saved_ledger_is_the_same_when_it_is_loaded(tmp_path):
         (lambda lines: lines[1:], "not a saved run"),
         (lambda lines: lines[:-2], "is incomplete"),
         (lambda lines: [*lines[:-1], lines[-1][:5]], "damaged at line"),
-        (lambda lines: [*lines[:2], '[1.0, "EXPLODED", null, "w", null]'], "damaged at line 3"),
-        (lambda lines: [*lines[:2], '[1.0, "FINISHED", "nobody-9", "w", null]'], "damaged at line 3"),
+        (lambda lines: [*lines[:2], '[1.0, "EXPLODED", null, "w", null, 0]'], "damaged at line 3"),
+        (lambda lines: [*lines[:2], '[1.0, "FINISHED", "nobody-9", "w", null, 0]'], "damaged at line 3"),
         (lambda lines: [json.dumps({"ledger": 99, "started_at": 0})], "format 99"),
         (lambda lines: ["\u0000\u0001 not json"], "damaged at line 1"),
         (lambda lines: ["3"], "damaged at line 1"),
@@ -62,25 +62,6 @@ def test_a_missing_or_binary_file_is_refused(tmp_path):
     (tmp_path / "picture.png").write_bytes(b"\x89PNG\xff\xfe")
     with pytest.raises(SavedRunError, match="cannot be read"):
         Run.load(tmp_path / "picture.png")
-
-
-def test_a_run_that_was_saved_without_delivery_tags_can_still_be_loaded():
-    lines = [
-        '{"ledger": 1, "started_at": 1000.0}',
-        '{"task": "a-1"}',
-        '[0.1, "PUBLISHED", "a-1", null, null]',
-        '[0.2, "CONNECTED", null, "w", "manual"]',
-        '[0.3, "DELIVERED", "a-1", "w", null]',
-        '[0.4, "STARTED", "a-1", "w", null]',
-        '[0.9, "FINISHED", "a-1", "w", "fine"]',
-        '[1.0, "ACKNOWLEDGED", "a-1", "w", null]',
-        '{"events": 6}',
-    ]
-    ledger = ledger_file.from_lines(lines)
-    assert ledger.counts().done == 1
-    assert [span.ended - span.started for span in ledger.spans()] == [pytest.approx(0.5)]
-    again = ledger_file.from_lines(ledger_file.to_lines(ledger))
-    assert (again.outcomes(), again.started_at) == (ledger.outcomes(), 1000.0)
 
 
 def test_a_ledger_that_is_still_written_to_gives_a_file_that_can_be_loaded():

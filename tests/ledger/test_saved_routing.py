@@ -33,8 +33,11 @@ def random_ledger(rng):
             ledger.record(Kind.PUBLISHED, task.id)
     for worker in ["ada", *rng.sample(NAMES[1:], 2)]:
         queues = tuple(rng.sample(NAMES[1:], rng.randint(1, 3)))
-        ledger.routing.subscriptions[worker] = Subscription(
-            queues[0], rng.choice([0, 65_535]), queues, rng.choice([None, 0, -5]), rng.random() < 0.5
+        ledger.routing.roster.amend(
+            worker,
+            subscription=Subscription(
+                queues[0], rng.choice([0, 65_535]), queues, rng.choice([None, 0, -5]), rng.random() < 0.5
+            ),
         )
     return ledger
 
@@ -58,26 +61,9 @@ def test_they_are_the_same_after_loading(seed):
             assert getattr(loaded.task(task_id), field) == getattr(ledger.task(task_id), field)
 
 
-@pytest.mark.parametrize("file_format", [1, 2, 3, 4])
-def test_a_file_without_them_opens(file_format):
-    event = [0.1, "PUBLISHED", "a-1", None, None, 0]
-    entries = [
-        {"ledger": file_format, "started_at": 1000.0},
-        {"task": "a-1", "cost": 2, "kind": "dots"},
-        event[:5] if file_format == 1 else event,
-        {"events": 1},
-    ]
-    ledger = ledger_file.from_lines(map(json.dumps, entries))
-    task = ledger.task("a-1")
-    assert (task.key, task.task_class, task.priority) == ("", "", 0)
-    assert ledger.routing == Routing()
-
-
 @pytest.mark.parametrize(
     ("place", "field", "value"),
     [
-        ("header", "subscriptions", []),
-        ("header", "subscriptions", {"ada": "jobs"}),
         ("header", "workers", ["ada"]),
         ("worker", "name", None),
         ("worker", "kind", "robot"),
@@ -108,7 +94,7 @@ def test_any_value_is_either_refused_or_can_be_saved_again():
     fields = [("task", field) for field in TASK_FIELDS]
     fields += [("subscription", field) for field in SUBSCRIPTION_FIELDS]
     fields += [("worker", field) for field in vars(WorkerSetup(""))]
-    for place, field in [*fields, ("header", "subscriptions"), ("header", "workers")]:
+    for place, field in [*fields, ("header", "workers")]:
         for value in JUNK:
             try:
                 ledger = load_with(place, field, value)
@@ -119,5 +105,6 @@ def test_any_value_is_either_refused_or_can_be_saved_again():
 
 def test_every_queue_of_a_worker_is_in_use():
     routing = Routing()
-    routing.subscriptions.update({"ada": Subscription("a", 1, ("a", "b")), "ben": Subscription("c", 1)})
+    routing.roster.amend("ada", subscription=Subscription("a", 1, ("a", "b")))
+    routing.roster.amend("ben", subscription=Subscription("c", 1))
     assert [routing.uses(queue) for queue in "abcd"] == [True, True, True, False]

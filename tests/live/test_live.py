@@ -25,6 +25,7 @@ from labkit.live.scenes.picture import Picture
 from labkit.live.scenes.scene_text import scene_text, still
 from labkit.live.state.run_state import RunState
 from labkit.results.one_run.run import Run
+from labkit.results.one_run.run_upgrade import upgrade_entries
 
 TIMEOUT = 60  # seconds, generous for a busy machine
 SECONDS_PER_DOT = 0.05  # in the shared lab
@@ -450,7 +451,7 @@ def recorded():
         [3.5, "CRASHED", None, "w", None],
         {"events": 15},
     ]
-    return Run("recorded", ledger_file.from_lines([json.dumps(line) for line in lines]))
+    return Run("recorded", ledger_file.from_lines(map(json.dumps, lines), upgrade=upgrade_entries))
 
 
 @pytest.fixture

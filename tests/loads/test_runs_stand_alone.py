@@ -186,10 +186,8 @@ def test_a_dead_process_is_not_credited_with_the_share_of_one_that_the_api_never
     assert (ada.delivered, ada.at_least) == (3, True)
 
 
-def test_lower_bounds_are_saved_and_are_inferred_for_older_files():
+def test_lower_bounds_are_saved():
     final = {"Ada": Load("Ada", 1, 1, stale=True, at_least=True), "Ben": Load("Ben", 4, 4)}
     loads = Loads(final, total=Load("", 7, 7, at_least=True))
     saved = json.loads(json.dumps(loads.to_dict()))
     assert Loads.from_dict(saved) == loads
-    del saved["at_least"], saved["total_at_least"]
-    assert Loads.from_dict(saved).final == final

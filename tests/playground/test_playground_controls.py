@@ -527,7 +527,7 @@ def test_the_goal_is_automatic_until_one_is_chosen(page):
     assert [option["value"] for option in options] == ["", *FOCUSES]
     assert text(page, "select[name=focus] [selected]") == "Automatic"
     automatic = page.form.settings
-    assert "focus" not in automatic.code() and "focus" not in automatic.to_dict()
+    assert "focus" not in automatic.code()
 
     enter(page, "focus", "finish")
     chosen = page.form.settings

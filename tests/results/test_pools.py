@@ -58,7 +58,7 @@ def test_the_busy_time_of_a_foreign_pool_is_added_up_over_its_slots():
 
 def test_a_bare_ledger_knows_the_slots_from_its_subscriptions():
     ledger = hoarding().run.ledger
-    ledger.routing.subscriptions["Ben"] = Subscription("tasks", 8, concurrency=2)
+    ledger.routing.roster.amend("Ben", subscription=Subscription("tasks", 8, concurrency=2))
     assert Run("bare", ledger).facts.busy_shares["Ben"] == 0.25
 
 
@@ -102,6 +102,8 @@ def test_no_bar_of_a_timeline_covers_another(as_comparison):
 @pytest.mark.parametrize(("waiting_in", "is_full"), [("bulk", True), ("urgent", False)])
 def test_a_backlog_is_put_down_to_the_prefetch_limit_of_its_own_queue(waiting_in, is_full):
     ledger = scripted("held", workload(1, 1), [(1, "Ada", 0, 0, 1, [Kind.FINISHED])]).run.ledger
-    ledger.routing.subscriptions["Ada"] = Subscription.of_consumers(["bulk", "urgent"], [1, 10], [None, None])
+    ledger.routing.roster.amend(
+        "Ada", subscription=Subscription.of_consumers(["bulk", "urgent"], [1, 10], [None, None])
+    )
     ledger.routing.add_tasks({"t-1": "bulk", "t-2": waiting_in}, True, {})
     assert (HeldBack(1, ("Ada",)) in findings(Run("held", ledger).facts)) == is_full

@@ -57,7 +57,7 @@ def _is_behind(run: ChartInput, load: Load) -> bool:
 
 
 def is_lower_bound(run: ChartInput, load: Load) -> bool:
-    """Return True if this worker's totals may be too low. A watch and older saved runs don't mark all of those."""
+    """Return True if this worker's totals may be too low. Not all of those are marked, as in a watch."""
     return load.at_least or (_is_behind(run, load) and bool(interruption(run)))
 
 

@@ -1,32 +1,19 @@
 """Save every sample of a study, and load a study again from its folder."""
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import asdict
-from itertools import product
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
 from labkit.base.file_owners import FileKind, saved_with
 from labkit.base.user_files import Content, folder_to_read, save_files
-from labkit.compare.studies.varied import IN_SECONDS
+from labkit.compare.studies.study_upgrade import axis_value, curves_from_table
 from labkit.errors import SavedRunError
 from labkit.results.curves import text
-from labkit.results.curves.chance import Estimate
-from labkit.results.curves.curves import (
-    AVERAGE_FINISH,
-    AVERAGE_WAIT,
-    TOTAL_TIME,
-    Axis,
-    Curves,
-    Dot,
-    Point,
-    Quantity,
-    Summary,
-)
-from labkit.results.curves.tables import SUFFIXES, as_csv
+from labkit.results.curves.curves import Axis, Curves, Dot, Quantity
+from labkit.results.curves.tables import as_csv
 from labkit.results.saved_files import saved_table
 
 TABLE_FILE = "curves.csv"
@@ -41,10 +28,6 @@ SAVED_STUDY = FileKind(
     companions=lambda table, _: saved_with(table, OTHER_FILES),
     has_folder=True,
     snapshot=".labkit-study",
-)
-ONLY_AVERAGES = (
-    f"This study comes from {TABLE_FILE} alone, which doesn't record the workload, the individual seeds, or which"
-    " measure decided the winners."
 )
 DAMAGE = (OSError, ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError)
 
@@ -69,7 +52,7 @@ def read(folder: Path) -> Curves:
     has_samples = (folder / SAMPLE_FILE).exists()
     path = folder / (SAMPLE_FILE if has_samples else TABLE_FILE)
     try:
-        curves = _from_samples(path) if has_samples else _from_table(rows)
+        curves = _from_samples(path) if has_samples else curves_from_table(rows)
         # Whatever else is wrong must surface now, and not when the study is displayed.
         " ".join(
             [text.headline(curves), text.broker_check(curves), *text.hints(curves), *text.warnings(curves)]
@@ -89,7 +72,7 @@ def _from_samples(path: Path) -> Curves:
     curves = Curves(
         Axis(
             str(saved["axis"]["name"]),
-            tuple(map(_value, saved["axis"]["values"])),
+            tuple(map(axis_value, saved["axis"]["values"])),
             float(saved["axis"]["seconds"]),
         ),
         tuple(map(str, saved["labels"])),
@@ -109,57 +92,3 @@ def _from_samples(path: Path) -> Curves:
     if any(samples.shape != shape for samples in curves.samples.values()):
         raise ValueError("it doesn't have a sample for every value, strategy and seed")
     return curves
-
-
-def _from_table(rows: Sequence[Mapping[str, str]]) -> Curves:
-    first_column = next(iter(rows[0]))
-    setting = "" if first_column == "strategy" else first_column
-    columns = [column for column in rows[0] if f"{column}_low" in rows[0]]
-    cells = {
-        (point.value, point.strategy): point for point in (_point(row, setting, columns) for row in rows)
-    }
-    values = tuple(sorted({value for value, _ in cells}))
-    labels = tuple(dict.fromkeys(label for _, label in cells))
-    if len(cells) < len(rows) or cells.keys() != set(product(values, labels)):
-        raise ValueError("it doesn't have one row for every value and strategy")
-    points = [[cells[value, label] for label in labels] for value in values]
-    means = {
-        column: np.array([[[point.estimates[column].mean] for point in row] for row in points])
-        for column in columns
-    }
-    quantities = [
-        quantity for quantity in (AVERAGE_WAIT, AVERAGE_FINISH, TOTAL_TIME) if _fits(quantity, points)
-    ]
-    return Curves(
-        Axis(setting, values, float(setting in IN_SECONDS)),
-        labels,
-        quantities[0] if quantities else AVERAGE_WAIT,
-        means,
-        notes=(ONLY_AVERAGES,),
-        simulated=bool(int(rows[0]["simulated"])),
-        summary=Summary(points, int(rows[0]["seeds"])),
-    )
-
-
-def _point(row: Mapping[str, str], setting: str, columns: Sequence[str]) -> Point:
-    return Point(
-        _value(saved_table.number(row[setting])) if setting else 0.0,
-        row["strategy"],
-        {
-            column: Estimate(*(saved_table.number(row[column + suffix]) for suffix in SUFFIXES))
-            for column in columns
-        },
-        wins=bool(int(row["winner"])),
-        settles=bool(int(row["settles"] or 1)),
-        complete=bool(row["settles"]),
-    )
-
-
-def _fits(quantity: Quantity, points: Sequence[Sequence[Point]]) -> bool:
-    """Return True if every winner is the best by this measure."""
-    bests = [min(row, key=lambda point: point.estimates[quantity.column].mean) for row in points]
-    return sum(point.wins for point in bests) == sum(point.wins for row in points for point in row)
-
-
-def _value(number: Any) -> float:
-    return int(number) if number == int(number) else float(number)

@@ -41,7 +41,7 @@ class Study(Curves):
 
     @classmethod
     def load(cls, folder: str | Path) -> Study:
-        """Reopen a study that ``save`` or ``--save`` wrote. One from release 0.7 lacks the individual seeds.
+        """Reopen a study that ``save`` or ``--save`` wrote. Without study.json, it has only the averages.
 
         Raises:
             SavedRunError: If a file is missing or damaged. The message names it.

@@ -91,7 +91,7 @@ class PlayedRun:
 
 
 def _read_settings(run: Run) -> None:
-    """Fill in the queues and the workers' settings from what the run has saved, unless a live view has seen them."""
+    """Fill in the queues and the dispatch settings from what the run has saved, unless a live view has seen them."""
     seen = observations_of(run.ledger)
     routing = run.ledger.routing
     queues = run.about.get("queues")
@@ -106,7 +106,3 @@ def _read_settings(run: Run) -> None:
         if not names and isinstance(queues, list) and len(queues) == 1:
             names = [str(queues[0])]
         seen.queues.update(dict.fromkeys(names, DeclaredQueue()))
-    # The ledger of an early release has no subscriptions.
-    for setup in run.facts.conditions.team:
-        if setup.subscription is not None:
-            routing.subscriptions.setdefault(setup.name, setup.subscription)

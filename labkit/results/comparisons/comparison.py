@@ -59,7 +59,7 @@ class Comparison:
 
     @classmethod
     def load(cls, folder: str | Path) -> Comparison:
-        """Reopen a comparison that ``labkit.compare.save``, ``--save`` or the playground wrote, in any release.
+        """Reopen a comparison that ``labkit.compare.save``, ``--save`` or the playground wrote.
 
         Raises:
             SavedRunError: If the table or a run is missing or damaged. The message names the file.

@@ -9,6 +9,7 @@ from labkit.base.file_owners import FileKind
 from labkit.base.log import ignoring
 from labkit.base.user_files import folder_to_read
 from labkit.errors import SavedRunError
+from labkit.results.comparisons import comparison_upgrade
 from labkit.results.one_run.run import Run
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.saved_files import saved_table
@@ -47,9 +48,7 @@ def listed_runs(folder: Path) -> list[Path]:
 
 def _run_path(folder: Path, position: int, label: str) -> Path:
     expected = folder / run_file(position, label)
-    # Earlier releases didn't shorten long names, and their playground used no names at all.
-    others = [*folder.glob(f"{expected.stem}*.jsonl")] if len(label) > MAX_NAME_LENGTH else []
-    for path in (expected, *others, folder / f"{position}.jsonl"):
+    for path in (expected, *comparison_upgrade.former_paths(expected, len(label) > MAX_NAME_LENGTH)):
         if path.exists():
             return path
     raise SavedRunError(
@@ -60,14 +59,7 @@ def _run_path(folder: Path, position: int, label: str) -> Path:
 
 def _result(path: Path, row: Mapping[str, str]) -> Result:
     result = replace(Result.from_run(Run.load(path)), name=row["strategy"])
-    if result.facts.conditions.speeds:
-        return result
-    # A run that doesn't record its workers' speeds has its ideal times only in the table.
     try:
-        ratios = [
-            saved_table.number(row.get(name, "")) for name in ("ratio_to_greedy", "ratio_to_lower_bound")
-        ]
+        return comparison_upgrade.with_ideal_times(result, row)
     except ValueError as error:
         raise saved_table.damaged(path.with_name(TABLE_FILE), KIND, str(error)) from error
-    greedy, bound = (result.makespan / ratio if ratio > 0 else 0.0 for ratio in ratios)
-    return replace(result, greedy=greedy, bound=bound)

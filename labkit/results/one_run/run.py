@@ -19,6 +19,7 @@ from labkit.ledger.events import Counts
 from labkit.loads import Loads
 from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.text import Explanation
+from labkit.results.one_run import run_upgrade
 from labkit.results.one_run.task_frames import TaskColumns, task_frame
 from labkit.results.phrases import SIMULATED
 from labkit.results.run_facts.facts import RunFacts
@@ -162,11 +163,13 @@ class Run:
         try:
             with ledger_file.open_file(path) as file:
                 lines = ledger_file.read_lines(file)
-                about = json.loads(next(lines, "null"))
-                if not isinstance(about, dict) or "run" not in about:
+                header = json.loads(next(lines, "null"))
+                if not isinstance(header, dict) or "run" not in header:
                     raise SavedRunError(f"{path} is not a saved run.", do=do)
-                ledger = ledger_file.from_lines(lines, str(path))
-            return cls(str(about["run"]), ledger, _saved_loads(about["loads"], path), dict(about["about"]))
+                ledger = ledger_file.from_lines(lines, str(path), run_upgrade.upgrade_entries)
+            about = dict(header["about"])
+            run_upgrade.upgrade_team(ledger, about)
+            return cls(str(header["run"]), ledger, _saved_loads(header["loads"], path), about)
         except (OSError, ValueError, TypeError, KeyError, RecursionError, OverflowError) as error:
             raise SavedRunError(f"{path} cannot be read as a run: {error}.", do=do) from error
 
@@ -205,7 +208,7 @@ class Run:
 
 def _saved_loads(saved: Any, path: str | Path) -> Loads:
     try:
-        return Loads.from_dict(saved)
+        return run_upgrade.upgraded_loads(saved)
     except SavedRunError as error:
         raise SavedRunError(f"{path}: {error.what}", do=error.do) from error
 

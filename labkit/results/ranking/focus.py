@@ -59,7 +59,7 @@ def requested_faults(results: Sequence[Result]) -> set[str]:
         about = result.run.about
         if "strategy" not in about:
             kinds |= {fault.kind for fault in result.facts.faults}
-        # Older runs list only the faults that hit them.
+        # A fault can hit without having been scheduled, such as one from a button.
         injected = [as_mapping(fault).get("what") for fault in as_list(about.get("faults"))]
         for what in [*as_list(about.get("scheduled_faults")), *injected]:
             kinds.add(FaultRecord(str(what), "", 0.0).kind)

@@ -192,11 +192,6 @@ class Result:
         return self.run.facts
 
     @property
-    def task_measures(self) -> RunFacts:
-        """The same as ``facts``."""
-        return self.facts
-
-    @property
     def longest_wait(self) -> float:
         """The longest time from when a task was published until a worker started it."""
         return self.facts.times.waits().longest

@@ -15,7 +15,6 @@ from labkit.results.run_facts.about_values import (
     as_sentences,
     as_text,
 )
-from labkit.results.run_facts.team import complete_team
 
 
 @dataclass(frozen=True)
@@ -73,7 +72,7 @@ class Conditions:
 
         A field that is missing or has the wrong type gets a neutral value.
         """
-        team = complete_team(recorded, names, about)
+        team = tuple(recorded) or tuple(WorkerSetup(name, number) for number, name in enumerate(names, 1))
         # A worker that the strategy has no use for never starts, but still counts toward the ideal time.
         speeds = as_numbers(about.get("speeds"))
         speeds |= {setup.name: setup.speed for setup in team if setup.speed and setup.name in speeds}

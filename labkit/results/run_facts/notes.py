@@ -1,6 +1,6 @@
 """Define the notes that a runner records about routine matters, and recognize them in a run.
 
-A saved run has its notes only as sentences, whose endings differ between releases, so their beginnings identify them.
+A run has its notes only as sentences, whose endings vary, so their beginnings identify them.
 """
 
 from labkit.results.run_facts.conditions import Conditions

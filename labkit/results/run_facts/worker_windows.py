@@ -103,7 +103,7 @@ def _is_reliable(facts: RunFacts, worker: str) -> bool:
     ]
     widest = max((capacity or inf for capacity in capacities), default=inf)
     peak = facts.once(holdings_of)[worker].peak
-    # Earlier releases recorded only one of a program's counts, which needn't have been the one that applied.
+    # Without a tap's record, only one of a program's counts is known, which needn't be the one that applied.
     record = facts.records[worker]
     if (record.foreign or record.probed) and not has_recorded_limits(facts, worker):
         return widest in (peak, inf)

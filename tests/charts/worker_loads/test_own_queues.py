@@ -81,7 +81,7 @@ def test_a_worker_whose_queue_has_not_reported_is_not_shown_as_free():
 
 def test_a_run_without_a_record_of_its_queues_claims_nothing_about_them():
     saved = swamped().loads.to_dict()
-    del saved["queues"]
+    saved["queues"] = [[]] * len(saved["samples"])
     chart = charts.loads(replace(swamped(), loads=Loads.from_dict(saved)))
     assert drawn_at(chart.axes[0], 3.5) == [8, 1, 0]
     assert not re.search("shared|own queue|no load|backlog", " ".join([*words(chart), chart.sentence]))

@@ -86,7 +86,8 @@ def test_without_the_settings_and_the_actions_no_cause_is_guessed():
         run = Experiment(seed).run()
         run.ledger.actions = ()
         run.ledger.routing.queues.clear()
-        run.ledger.routing.subscriptions.clear()
+        for name in run.ledger.routing.subscriptions.copy():
+            run.ledger.routing.roster.amend(name, subscription=None)
         guesses = "prefetch|in turn|durable|quorum|delivery limit|lab (killed|stopped|cut|restarted)"
         assert not re.search(guesses, run.explain()), seed
 

@@ -34,7 +34,7 @@ def team(mode="manual"):
 
 def subscribed(run, **subscriptions):
     for worker, subscription in subscriptions.items():
-        run.ledger.routing.subscriptions[worker] = subscription
+        run.ledger.routing.roster.amend(worker, subscription=subscription)
     return run
 
 

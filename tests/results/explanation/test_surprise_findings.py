@@ -113,7 +113,7 @@ def test_a_prefetch_count_means_nothing_with_automatic_acks(mode, subscription, 
 
 def test_a_prefetch_count_did_matter_before_a_worker_switched_to_automatic_acks():
     run = story(team("manual") + "Ada delivered 1; Ada completes 1; Ada consuming: automatic")
-    run.ledger.routing.subscriptions["Ada"] = Subscription(QUEUE, 3)
+    run.ledger.routing.roster.amend("Ada", subscription=Subscription(QUEUE, 3))
     assert found(run, PrefetchWithAutoAck) == []
 
 

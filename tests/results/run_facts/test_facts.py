@@ -74,7 +74,7 @@ def test_the_facts_are_computed_once_until_the_run_changes():
     assert run.facts.conditions.notes == ()
     run.about["notes"].append("Later.")
     assert run.facts.conditions.notes == ("Later.",)
-    assert Result.from_run(run).task_measures is run.facts
+    assert Result.from_run(run).facts is run.facts
 
 
 def test_bursts_are_timed_from_their_first_task():

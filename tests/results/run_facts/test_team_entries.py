@@ -1,4 +1,4 @@
-"""A run's ``about`` lists its workers, and a run from an earlier release gets its team from that list."""
+"""A run's ``about`` lists its workers, and its conditions come from their records."""
 
 from dataclasses import replace
 
@@ -6,7 +6,7 @@ import pytest
 
 from labkit.ledger.worker_setup import Change, Subscription, WorkerSetup
 from labkit.results.run_facts.conditions import Conditions
-from labkit.results.run_facts.team import about_team, complete_team
+from labkit.results.run_facts.team import about_team
 
 pytestmark = pytest.mark.quick
 
@@ -49,57 +49,6 @@ def test_a_compared_run_also_has_its_poll_intervals_and_the_slots_of_the_labs_ow
         "slots": {"thread": 1, "model": 2, "process": 1, "pool program": 2, "unsubscribed": 1},
         "poll_intervals": {"process": 0.5},
     }
-
-
-def test_a_recorded_team_is_not_changed_by_the_list():
-    team = (WorkerSetup("Ada", kind="process"), WorkerSetup("Ben"))
-    assert complete_team(team, ["Cleo"], {"slots": {"Ada": 3}}) == team
-
-
-def test_an_older_run_numbers_its_threads_first_and_every_worker_once():
-    about = {"workers": [{"name": "Zoe"}], "slots": {"Dan": 1, "Zoe": 1}, "poll_intervals": {"Eve": 2}}
-    assert complete_team([WorkerSetup("Ben")], ["Cleo", "Ben"], about) == (
-        WorkerSetup("Zoe", 1, "thread", subscription=Subscription("", 0)),
-        WorkerSetup("Ben", 2),
-        WorkerSetup("Cleo", 3),
-        WorkerSetup("Dan", 4),
-        WorkerSetup("Eve", 5, poll_interval=2),
-    )
-
-
-def test_a_thread_has_its_own_settings_and_any_other_worker_has_those_of_the_strategy():
-    about = {
-        "workers": [{"name": "Ada", "ack": "auto", "prefetch": 3, "speed": 2, "crash_in": 4}],
-        "strategy": {"ack": "manual", "ack_when": "before", "prefetch": 7},
-        "slots": {"Ben": 2},
-    }
-    ada, ben = complete_team([], [], about)
-    assert ada == WorkerSetup(
-        "Ada",
-        1,
-        "thread",
-        subscription=Subscription("", 3),
-        ack="auto",
-        ack_when="before",
-        speed=2,
-        crash_in=4,
-    )
-    assert ben == WorkerSetup(
-        "Ben", 2, subscription=Subscription("", 7, concurrency=2), ack="manual", ack_when="before"
-    )
-
-
-@pytest.mark.parametrize(("listed", "slots"), [(1000, 1000), (1001, 1)])
-def test_a_recorded_subscription_gets_its_slots_from_the_list_if_they_are_plausible(listed, slots):
-    about = {"workers": [{"name": "Ada", "prefetch": 9}], "slots": {"Ada": listed}}
-    (ada,) = complete_team([WorkerSetup("Ada", subscription=SINGLE)], [], about)
-    assert ada.subscription == replace(SINGLE, concurrency=slots)
-
-
-@pytest.mark.parametrize(("final", "changes"), [(None, ()), (2, ()), (3, (Change(0, "speed", 3),))])
-def test_a_final_speed_that_differs_from_the_initial_one_is_a_change(final, changes):
-    (ada,) = complete_team([], [], {"speeds": {"Ada": 2}, "workers": [{"name": "Ada", "speed": final}]})
-    assert (ada.speed, ada.changes) == (2, changes)
 
 
 def test_the_conditions_name_the_threads_and_the_simulated_workers_once_each():

@@ -251,7 +251,8 @@ def reconnecting(batch, *, lag=0.0, ben_starts=True):
 @pytest.mark.parametrize(("batch", "seconds"), [(4, 2), (2, 0.5)])
 def test_a_worker_that_gets_the_backlog_when_it_reconnects(batch, seconds):
     worse = reconnecting(batch, lag=0.25)
-    worse.run.ledger.routing.subscriptions.update(dict.fromkeys(["Ada", "Ben"], Subscription("tasks", 1)))
+    for name in ("Ada", "Ben"):
+        worse.run.ledger.routing.roster.amend(name, subscription=Subscription("tasks", 1))
     better = simulated("b", workload(*[1.0] * 6), 2)
     assert cause(worse, better, gap=2 * seconds - 0.001) == kinds.BacklogOnReconnecting("Ada", batch, 4)
     assert not isinstance(cause(worse, better, gap=2 * seconds), kinds.BacklogOnReconnecting)
@@ -259,7 +260,8 @@ def test_a_worker_that_gets_the_backlog_when_it_reconnects(batch, seconds):
 
 def test_reconnecting_is_blamed_only_for_a_batch_from_a_queue_that_was_shared():
     own_queues = reconnecting(4)
-    own_queues.run.ledger.routing.subscriptions.update(Ada=Subscription("one", 1), Ben=Subscription("two", 1))
+    for name, queue in [("Ada", "one"), ("Ben", "two")]:
+        own_queues.run.ledger.routing.roster.amend(name, subscription=Subscription(queue, 1))
     better = simulated("b", workload(*[1.0] * 6), 2)
     late = reconnecting(4, lag=0.3)
     for worse in (own_queues, late, reconnecting(4, ben_starts=False), reconnecting(1)):

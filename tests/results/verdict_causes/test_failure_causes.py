@@ -50,10 +50,11 @@ def stranded(name, queues, gone=("Ada",), what="stop", lost=0, **about):
     faults = [fault(what, worker) for worker in gone]
     result = scripted(name, tasks, [(1, "Ada", 0, 0, 1)], events, faults=faults, **about)
     routing = result.run.ledger.routing
-    routing.subscriptions["Zoe"] = Subscription("other", 1)
+    routing.roster.amend("Zoe", subscription=Subscription("other", 1))
     for number, consumers in enumerate(queues):
         routing.add_task(tasks[number + 1].id, str(number), True)
-        routing.subscriptions.update(dict.fromkeys(consumers, Subscription(str(number), 1)))
+        for name in consumers:
+            routing.roster.amend(name, subscription=Subscription(str(number), 1))
     return result
 
 

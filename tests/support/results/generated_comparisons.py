@@ -10,8 +10,8 @@ from labkit.loads.load import Balance
 from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
 from labkit.results.comparisons.comparison import Comparison, Result
-from labkit.results.one_run.run import Run
 from labkit.tasks import Task
+from support.results.teams import run_with_team
 
 NAMES = (
     "round-robin", "prefetch 1", "prefetch 10", "random", "two choices", "shortest queue", "prefetch 100",
@@ -102,7 +102,9 @@ def _run(name, tasks, speeds, crash, about, dice):
         events.append((crashed_at, Kind.CRASHED, None, victim, None))
     ledger = Ledger.from_events(sorted(events, key=lambda event: event[0]))
     ledger.add(tasks)
-    return Run(name, ledger, _sampled(team, holdings, queued, is_automatic, victim, crashed_at), dict(about))
+    return run_with_team(
+        name, ledger, _sampled(team, holdings, queued, is_automatic, victim, crashed_at), dict(about)
+    )
 
 
 def _sampled(team, holdings, queued, is_automatic, victim, crashed_at):

@@ -57,7 +57,8 @@ def scaled_run(turns, name="scaled", gave_up=""):
     ledger = Ledger.from_events(sorted(events, key=lambda event: event[0]))
     ledger.add(workload)
     ledger.actions = tuple(sorted(actions, key=lambda action: action.time))
-    ledger.routing.subscriptions.update({turn.name: Subscription(QUEUE, 1, (QUEUE,)) for turn in turns})
+    for turn in turns:
+        ledger.routing.roster.amend(turn.name, subscription=Subscription(QUEUE, 1, (QUEUE,)))
     ledger.routing.add_tasks({task.id: QUEUE for task in workload}, True, {})
     scaling = Scaling(0.0, (), tuple(shifts), gave_up)
     loads = _loads(turns, len(workload), max(event[0] for event in events) + 1)

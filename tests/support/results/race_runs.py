@@ -2,8 +2,8 @@
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.routing import Subscription
-from labkit.results.one_run.run import Run
 from labkit.tasks import Task
+from support.results.teams import run_with_team
 
 
 def work(task, worker, start, end):
@@ -22,11 +22,12 @@ def strategy_run(name, workload, workers, events, *, start=1.0, queue_of=None, p
     later = sorted(((start + at, *rest) for at, *rest in events), key=lambda event: event[0])
     ledger = Ledger.from_events([*opening, *later])
     ledger.add(workload)
-    ledger.routing.subscriptions.update(workers)
+    for worker, subscription in workers.items():
+        ledger.routing.roster.amend(worker, subscription=subscription)
     ledger.routing.add_tasks(
         queue_of or {task.id: "lane-1/tasks" for task in workload}, True, priorities or {}
     )
-    return Run(name, ledger, about={"strategy": {}, **about})
+    return run_with_team(name, ledger, about={"strategy": {}, **about})
 
 
 def team(count, *queues):

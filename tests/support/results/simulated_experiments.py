@@ -10,8 +10,8 @@ from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.ledger.limits import ChannelLimits, ConsumerLimit, Limits
 from labkit.ledger.routing import QueueSettings, Subscription
-from labkit.results.one_run.run import Run
 from labkit.tasks import Task
+from support.results.teams import run_with_team
 
 NAMES = ("Ada", "Ben", "Cleo", "Dev", "w-5", "w-6")
 TICK = 1e-5  # seconds between any two events
@@ -280,10 +280,10 @@ class Experiment:
         for task in self.costs:
             ledger.routing.add_task(f"t-{task}", "tasks", self.persistent)
         for worker in self.workers.values():
-            ledger.routing.subscriptions[worker.name] = Subscription("tasks", worker.prefetch)
+            ledger.routing.roster.amend(worker.name, subscription=Subscription("tasks", worker.prefetch))
             if self.tapped:
                 consumer = ConsumerLimit("tasks", worker.prefetch, worker.ack == "automatic")
                 ledger.routing.roster.amend(worker.name, limits=(Limits(0.0, (ChannelLimits((consumer,)),)),))
         ledger.record_depths({"tasks": len(self.ready)})
         settings = [{"name": worker.name, "speed": worker.speed} for worker in self.workers.values()]
-        return Run("simulated", ledger, about={"workers": [] if self.tapped else settings})
+        return run_with_team("simulated", ledger, about={"workers": [] if self.tapped else settings})

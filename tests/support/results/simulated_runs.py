@@ -9,8 +9,8 @@ from labkit.loads import Load, Loads, Sample
 from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
 from labkit.results.comparisons.comparison import Comparison, Result
-from labkit.results.one_run.run import Run
 from labkit.tasks import Task
+from support.results.teams import run_with_team
 
 API_LAG = 1.5  # seconds before the simulated management API has numbers
 
@@ -70,7 +70,7 @@ def simulated(
     ledger.add(tasks)
     planned = {"seconds_per_dot": 1.0, "speeds": dict(zip(names, speeds, strict=True))} if speeds else {}
     return Result.from_run(
-        Run(name, ledger, _sampled(names, holdings, max(free)), {**planned, **(about or {})})
+        run_with_team(name, ledger, _sampled(names, holdings, max(free)), {**planned, **(about or {})})
     )
 
 
@@ -110,7 +110,7 @@ def scripted(name, tasks, attempts, events=(), *, modes=None, late=None, **about
         )
     ledger = Ledger.from_events(sorted(rows, key=lambda row: row[0]))
     ledger.add(tasks)
-    return Result.from_run(Run(name, ledger, about=about))
+    return Result.from_run(run_with_team(name, ledger, about=about))
 
 
 def in_turns(count):

@@ -2,13 +2,13 @@
 
 from itertools import count
 
-from labkit import Run
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action, LabAction
 from labkit.ledger.routing import QueueSettings
 from labkit.results.explanation.sentences import findings
 from labkit.results.explanation.wording import TaskWords
 from labkit.tasks import Task
+from support.results.teams import run_with_team
 
 QUEUE = "jobs"
 STEP = 2.0  # seconds, which is longer than any margin that ties two events together
@@ -54,7 +54,7 @@ def story(text, *, settings=None, queue_of=None, transient="", cost=1, about=Non
         queue = (queue_of or {}).get(label, QUEUE)
         ledger.routing.add_task(task_id, queue, persistent=label not in transient.split())
     ledger.routing.queues[QUEUE] = settings or QueueSettings()
-    return Run("story", ledger, about=about or {})
+    return run_with_team("story", ledger, about=about or {})
 
 
 def tasks(labels):
