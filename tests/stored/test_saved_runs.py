@@ -1,14 +1,16 @@
 """Runs that the released versions saved open with the counts that they had, and can be drawn and saved again."""
 
 import csv
+import json
 from dataclasses import asdict
 from pathlib import Path
 
 import pytest
 
 from labkit import charts, compare
-from labkit.compare import Study
+from labkit.compare import Comparison, Study
 from labkit.ledger.lab_actions import Action
+from labkit.ledger.ledger_file import FORMAT
 from labkit.playground import saved_comparison
 from labkit.results.one_run.run import Run
 
@@ -69,6 +71,10 @@ SAVED = {
         {"worker-1": 4, "worker-2": 2, "worker-3": 2},
         {"published": 8, "done": 8},
     ),
+    "comparison-0.10/1-prefetch-1": ({"worker-1": 12, "worker-2": 2}, {"published": 14, "done": 14}),
+    "comparison-0.10/2-prefetch-3": ({"worker-1": 12, "worker-2": 2}, {"published": 14, "done": 14}),
+    "comparison-0.10-simulated/1-round-robin": ({}, {"published": 30, "done": 30}),
+    "comparison-0.10-simulated/2-priority-queue": ({}, {"published": 30, "done": 30}),
 }
 COMPARISON = FOLDER / "comparison-format-4"
 
@@ -76,6 +82,8 @@ COMPARISON = FOLDER / "comparison-format-4"
 def test_every_saved_run_in_the_folder_is_tested():
     names = {path.relative_to(FOLDER).with_suffix("").as_posix() for path in FOLDER.rglob("*.jsonl")}
     assert names == SAVED.keys()
+    headers = [(FOLDER / f"{name}.jsonl").read_text().splitlines()[1] for name in names]
+    assert {json.loads(header)["ledger"] for header in headers} == set(range(1, FORMAT + 1))
 
 
 @pytest.mark.parametrize("name", SAVED)
@@ -84,11 +92,13 @@ def test_a_saved_run_opens_with_its_counts(name, tmp_path):
     acknowledged, counts = SAVED[name]
     assert {worker: load.acknowledged for worker, load in run.loads.final.items()} == acknowledged
     assert {kind: count for kind, count in asdict(run.counts).items() if count} == counts
-    if run.counts.lost == 0:  # the ledger agrees with the broker
+    if acknowledged and run.counts.lost == 0:  # the ledger agrees with the broker, if there was one
         assert {worker: len(run.ledger.acknowledged_by(worker)) for worker in run.workers} == acknowledged
     charts.timeline(run)
     run.save(tmp_path / "again.jsonl")
-    assert Run.load(tmp_path / "again.jsonl").counts == run.counts
+    again = Run.load(tmp_path / "again.jsonl")
+    assert (again.counts, again.team, again.loads) == (run.counts, run.team, run.loads)
+    assert again.explain() == run.explain()
 
 
 def rows(path):
@@ -112,10 +122,17 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
     assert_same_numbers(before, now)
 
 
-@pytest.mark.parametrize("release", ["0.6", "0.7", "0.8", "0.8.0", "0.9", "0.9.0", "0.10.0"])
-def test_a_comparison_of_a_release_opens_with_the_same_table(release, tmp_path):
+@pytest.mark.parametrize(
+    "load",
+    [Comparison.load, lambda folder: saved_comparison.read(folder).results],
+    ids=["load", "playground"],
+)
+@pytest.mark.parametrize(
+    "release", ["0.6", "0.7", "0.8", "0.8.0", "0.9", "0.9.0", "0.10", "0.10.0", "0.10-simulated"]
+)
+def test_a_comparison_of_a_release_opens_with_the_same_table(release, load, tmp_path):
     folder = FOLDER / f"comparison-{release}"
-    results = saved_comparison.read(folder).results
+    results = load(folder)
     assert_same_numbers(rows(folder / "comparison.csv"), rows(results.to_csv(tmp_path / "again.csv")))
 
 
@@ -146,7 +163,9 @@ def test_the_settings_of_a_saved_comparison_still_produce_its_program(folder):
     assert saved.settings.code(saved.happened) == (folder / "program.py").read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize(("release", "has_seeds"), [("0.7", False), ("0.8", True), ("0.9", True)])
+@pytest.mark.parametrize(
+    ("release", "has_seeds"), [("0.7", False), ("0.8", True), ("0.9", True), ("0.10", True)]
+)
 def test_a_study_of_a_release_opens_with_the_same_table(release, has_seeds, tmp_path):
     folder = FOLDER / f"study-{release}"
     study = Study.load(folder)

@@ -183,7 +183,9 @@ def test_the_samples_count_from_the_first_task_unless_they_have_an_origin(origin
 def test_the_error_for_damaged_counts_names_the_file(tmp_path):
     path = run_of(published=1).save(tmp_path / "damaged.jsonl")
     first, *events = path.read_text().splitlines()
-    path.write_text("\n".join([json.dumps({**json.loads(first), "loads": 7}), *events]))
+    path.write_text(
+        "\n".join([json.dumps({**json.loads(first), "loads": {"samples": [], "final": 7}}), *events])
+    )
     with pytest.raises(SavedRunError, match="damaged.jsonl: ") as error:
         Run.load(path)
     assert error.value.do == error.value.__cause__.do

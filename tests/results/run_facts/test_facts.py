@@ -4,6 +4,7 @@ import math
 
 import pytest
 from support.results.simulated_runs import fault, scripted, simulated, workload
+from support.results.teams import run_with_team
 from support.results.waits import LATE_WORKER, REDELIVERY, recorded
 
 from labkit.base.words import duration
@@ -249,7 +250,8 @@ def test_conditions_are_read_from_the_runs_description():
     about["slots"] = {"Ada": 4, "Zoe": 0.5, "Ben": 10**9, "Cleo": "many"}
     about["queue_arguments"] = {"first": {"a": 1}, "second": {"b": 2}}
     about["workers"] = [{"name": "Zoe", "speed": 2, "crash_in": None}, {"name": "Ada", "crash_in": 3}]
-    assert Conditions.from_about(about).in_order(["w10", "Ada", "w9", "Zoe"]) == ["Zoe", "Ada", "w9", "w10"]
+    conditions = run_with_team("a", Ledger(), about=about).facts.conditions
+    assert conditions.in_order(["w10", "Ada", "w9", "Zoe"]) == ["Zoe", "Ada", "w9", "w10"]
     expected = {
         "workers": ("Zoe", "Ada"),
         "final_speeds": {"Zoe": 2, "Ada": 0.5},
@@ -267,7 +269,7 @@ def test_conditions_are_read_from_the_runs_description():
         "busy": True,
         "queue_arguments": {"a": 1, "b": 2},
     }
-    assert {name: getattr(Conditions.from_about(about), name) for name in expected} == expected
+    assert {name: getattr(conditions, name) for name in expected} == expected
 
 
 @pytest.mark.parametrize("junk", [None, -1, math.inf, math.nan, [None], {"Ada": "fast"}, {"Ada": 0}])

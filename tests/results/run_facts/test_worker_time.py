@@ -3,6 +3,7 @@
 import pytest
 from support.results.simulated_runs import scripted, workload
 from support.results.tapped_runs import ledger as tapped
+from support.results.teams import run_with_team
 
 from labkit.ledger import Kind
 from labkit.results.run_facts import cost
@@ -48,7 +49,7 @@ def test_the_slots_of_a_program_behind_a_tap_are_added_up():
         (6, "pool", "ack", 2),
         published=3,
     )
-    facts = RunFacts(ledger, {"slots": {"pool": 2}})
+    facts = run_with_team("a", ledger, about={"slots": {"pool": 2}}).facts
     assert facts.busy_seconds == {"pool": 7, "single": 2}
     assert facts.busy_per_slot == {"pool": 3.5, "single": 2}
 
@@ -102,7 +103,7 @@ def test_a_program_is_judged_by_its_own_last_answer_before_each_exit():
         (6, "pool", "crash"),
         published=6,
     )
-    attempts = interruptions(RunFacts(ledger, {"slots": {"pool": 2}}))
+    attempts = interruptions(run_with_team("a", ledger, about={"slots": {"pool": 2}}).facts)
     assert [attempt.task_id for attempt in attempts] == ["message#4", "message#5"]
 
 

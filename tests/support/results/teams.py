@@ -6,6 +6,8 @@ from labkit.results.one_run.run_upgrade import upgrade_team
 
 
 def run_with_team(name, ledger, loads=None, about=None):
-    """Return a run whose workers are as "workers", "speeds", "slots" and "poll_intervals" in ``about`` say."""
-    upgrade_team(ledger, about or {})
-    return Run(name, ledger, loads or Loads(), about or {})
+    """Return a run whose workers are as ``about`` describes them."""
+    about = about or {}
+    if about.keys() & {"workers", "speeds", "slots", "poll_intervals", "strategy"}:
+        upgrade_team(ledger, about)
+    return Run(name, ledger, loads or Loads(), about)
