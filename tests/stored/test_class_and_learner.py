@@ -8,17 +8,15 @@ from types import SimpleNamespace
 import pytest
 from support.project.release_0_10 import run_with_0_10
 
-from labkit.lab.virtual_host import FOR_A_LEARNER
 from labkit.lesson.outbox import Outbox
 from labkit.setup.lesson_copies import Copies
-from labkit.teaching.classroom.accounts import FOR_VOTES
+from labkit.teaching.classroom.accounts import create_accounts
 from labkit.teaching.classroom.results import Results
 from labkit.teaching.classroom.roster import Roster
 
 pytestmark = pytest.mark.slow
 
 ADDRESS = "amqp://learner-01:not-a-real-code@broker.invalid/class"  # nothing connects to it
-BROKER = SimpleNamespace(kind="remote", amqp_url=ADDRESS)
 LEARNERS = {name: name for name in ("learner-01", "learner-02")}
 EDITED = "01_round_robin.ipynb"
 ONLY_RUN = "02_lost_messages.ipynb"
@@ -27,18 +25,17 @@ import json
 from pathlib import Path
 from types import SimpleNamespace
 
-from labkit.lab.virtual_host import FOR_A_LEARNER
 from labkit.lesson.outbox import Outbox
 from labkit.setup.lesson_copies import Copies
-from labkit.teaching.classroom.accounts import FOR_VOTES
+from labkit.teaching.classroom.accounts import create_accounts
 from labkit.teaching.classroom.results import Results
 from labkit.teaching.classroom.roster import Roster
 
-broker = SimpleNamespace(**{vars(BROKER)})
 roster = Roster(Path("class"))
 roster.grow(2)
-accounts = [[roster.url(member, broker), *roster.lab_vhosts(member, broker)] for member in roster]
-Path("accounts.json").write_text(json.dumps([accounts, FOR_A_LEARNER, FOR_VOTES]))
+created = {{}}
+create_accounts(roster, SimpleNamespace(kind="remote"), SimpleNamespace(put=created.__setitem__))
+Path("broker.json").write_text(json.dumps(created))
 
 results = Results(roster, {LEARNERS})
 for who, lesson, question, answer in [
@@ -79,10 +76,17 @@ def rows(path):
 def test_the_members_keep_their_codes_and_their_accounts_on_the_broker(stored):
     roster = Roster(stored / "class")
     roster.grow(2)
-    accounts = [[roster.url(member, BROKER), *roster.lab_vhosts(member, BROKER)] for member in roster]
-    assert len(accounts) == 3
-    # The two descriptions are the broker's record of which users and virtual hosts belong to a class.
-    assert [accounts, FOR_A_LEARNER, FOR_VOTES] == json.loads((stored / "accounts.json").read_text())
+    before = json.loads((stored / "broker.json").read_text())
+
+    def tenants(kind):
+        return {path.split("/")[1]: value for path, value in before.items() if path.startswith(f"{kind}/")}
+
+    descriptions = {name: vhost["description"] for name, vhost in tenants("vhosts").items()}
+    created = {}
+    management = SimpleNamespace(put=created.__setitem__, tenants=tenants, vhosts=lambda: descriptions)
+    create_accounts(roster, SimpleNamespace(kind="remote"), management)
+    assert len(tenants("users")) == 3
+    assert created == before
 
 
 @pytest.mark.parametrize("has_table", [False, True])

@@ -7,11 +7,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from support.results.simulated_runs import took
+from support.results.teams import run_with_team
 
 from labkit import Strategy, charts
 from labkit.commands.compare.compare_output import print_results
 from labkit.compare import save, simulate
-from labkit.results import Comparison, Result, Run
+from labkit.results import Comparison, Result
 
 CAVEAT = "With “<a>”, the workers used prefetch 5 instead of prefetch 1."
 NOTE = "Speeds don't apply to a command."
@@ -19,7 +20,7 @@ NOTE = "Speeds don't apply to a command."
 
 def with_about(result, **about):
     run = result.run
-    return Result.from_run(Run(run.name, run.ledger, run.loads, {**run.about, **about}))
+    return Result.from_run(run_with_team(run.name, run.ledger, run.loads, {**run.about, **about}))
 
 
 @pytest.mark.parametrize("times", [(2.0,), (2.0, 2.0), (2.0, 4.0, 3.0)])

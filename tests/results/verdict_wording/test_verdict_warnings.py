@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 from support.results.simulated_runs import fault, scripted, simulated, took, workload
+from support.results.teams import run_with_team
 
 from labkit.ledger import Kind
 from labkit.results import Result
@@ -24,7 +25,8 @@ RANDOM = {"random_workload": True}
 
 
 def with_about(result, **about):
-    return Result.from_run(replace(result.run, about={**result.run.about, **about}))
+    run = result.run
+    return Result.from_run(run_with_team(run.name, run.ledger, run.loads, {**run.about, **about}))
 
 
 def team(name, workers, tasks=SIX, **options):
