@@ -29,7 +29,8 @@ from labkit.charts.timelines.timeline_styles import STYLES as SPANS
 from labkit.charts.worker_loads.loads_totals import STYLES as LOADS
 from labkit.errors import UsageError
 from labkit.lab.survival import KILL
-from labkit.ledger import Kind, Ledger
+from labkit.ledger import Kind, Ledger, WorkerSetup
+from labkit.ledger.roster import Roster
 from labkit.loads import Load, Loads, Sample
 from labkit.results.one_run.run import Run
 from labkit.results.one_run.survival_result import SurvivalMatrix, SurvivalResult
@@ -484,7 +485,9 @@ def test_side_by_side_loads_have_one_scale():
 
 def test_workers_are_in_the_order_in_which_they_were_created():
     run = even(3)
-    run.about["workers"] = [{"name": f"worker-{number}"} for number in (3, 1, 2)]
+    run.ledger.routing.roster = Roster(
+        WorkerSetup(f"worker-{name}", order, "thread") for order, name in enumerate("312", 1)
+    )
     for draw in (charts.loads, charts.timeline):
         names = [word for word in words(draw(run)) if word.startswith("worker-")]
         assert names == ["worker-3", "worker-1", "worker-2"]

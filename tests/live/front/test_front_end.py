@@ -7,6 +7,7 @@ import pytest
 from playwright.sync_api import expect
 from support.results.made_up_runs import some_history
 from support.results.race_runs import strategy_run, team
+from support.results.teams import run_with_team
 from support.waiting import until
 
 from labkit import live
@@ -68,7 +69,7 @@ def run():
     events += [(3, Kind.STARTED, "2", "Ada", None), (6, Kind.CRASHED, None, "Ada", None)]
     ledger = Ledger.from_events([*events, (9, Kind.CONNECTED, None, "Ben", "manual")])
     ledger.add([Task("1", b"", cost=1), Task("2", b"", cost=8)])
-    return Run("crash", ledger, about={"workers": [{"name": "Ada", "prefetch": 3}]})
+    return run_with_team("crash", ledger, about={"workers": [{"name": "Ada", "prefetch": 3}]})
 
 
 @pytest.fixture

@@ -98,9 +98,9 @@ def test_what_sets_a_worker_apart_is_noted():
         "Cy": Subscription("q", 1),
     }
     events = [*work("1", "Ada", 0, 5), (2, Kind.CONNECTED, None, "Dee", "manual")]
-    speeds = [{"name": "Ada", "speed": 1}, {"name": "Cy", "speed": 0.2}]
     run = strategy_run("mixed", MIXED, crew, events)
-    run.about["workers"] = speeds
+    for name, speed in [("Ada", 1), ("Cy", 0.2)]:
+        run.ledger.routing.roster.amend(name, kind="thread", speed=speed)
     notes = {name: worker["note"] for name, worker in workers(last_lane(run)).items()}
     assert notes == {"Ada": "priority 10", "Ben": "polls", "Cy": "0.2× speed", "Dee": "joined"}
 
