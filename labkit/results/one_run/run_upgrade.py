@@ -62,7 +62,7 @@ def upgrade_team(ledger: Ledger, about: Mapping[str, Any]) -> None:
     roster = ledger.routing.roster
     if any(setup.kind for setup in roster):
         return
-    subscriptions = {setup.name: setup.subscription for setup in roster}
+    recorded = {setup.name: setup for setup in roster}
     threads = {str(worker.get("name")): worker for worker in map(as_mapping, as_list(about.get("workers")))}
     strategy = as_mapping(about.get("strategy"))
     speeds = as_numbers(about.get("speeds"))
@@ -72,18 +72,19 @@ def upgrade_team(ledger: Ledger, about: Mapping[str, Any]) -> None:
     }
     setups = []
     for number, name in enumerate(
-        dict.fromkeys([*threads, *subscriptions, *ledger.workers, *slots, *poll_intervals]), 1
+        dict.fromkeys([*threads, *recorded, *ledger.workers, *slots, *poll_intervals]), 1
     ):
         thread = threads.get(name, {})
-        subscription = subscriptions.get(name)
+        setup = recorded.get(name, WorkerSetup(name))
+        subscription = setup.subscription
         if subscription is None and (thread or slots.get(name, 1) > 1):
             subscription = Subscription("", int(as_positive((thread or strategy).get("prefetch"))))
         if subscription is not None and slots.get(name):
             subscription = replace(subscription, concurrency=slots[name])
         final_speed = as_positive(thread.get("speed")) or None
-        setup = WorkerSetup(
-            name,
-            number,
+        setup = replace(
+            setup,
+            id=number,
             kind="thread" if thread else None,
             subscription=subscription,
             ack=as_text(thread.get("ack", strategy.get("ack"))) or None,
