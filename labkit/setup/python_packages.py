@@ -34,7 +34,7 @@ from labkit.setup.download_advice import CHECK_NETWORK, NO_NETWORK, NO_SPACE, do
 
 UV = (state_path().absolute() if INSTALLED or hub_user() else ROOT / ".labkit") / "uv"
 UV_PROGRAM = UV / "bin" / ("uv.exe" if os.name == "nt" else "uv")
-UV_REQUIREMENT = "uv==0.*"
+UV_REQUIREMENT = "uv==0.14.1"
 UV_VARIABLES = {  # for pip's settings, and what separates several values in them
     "index-url": ("UV_INDEX_URL", " "),
     "extra-index-url": ("UV_EXTRA_INDEX_URL", " "),

@@ -30,7 +30,7 @@ def imported_distributions():
     for path in (ROOT / "labkit").rglob("*.py"):
         source = path.read_text(encoding="utf-8")
         # This also matches some docstrings, but it saves parsing the files that can't add anything.
-        if set(re.findall(r"^ *(?:from|import) (\w+)", source, re.M)) <= modules:
+        if set(re.findall(r"^ *(?:lazy )?(?:from|import) (\w+)", source, re.M)) <= modules:
             continue
         for node in ast.walk(ast.parse(source)):
             if isinstance(node, ast.Import):

@@ -9,7 +9,7 @@ import pytest
 from support.project.releases import ROOT, git, released
 from support.setup.node_packages import install_packages
 
-PACKAGES = ("eslint@10.17.0", "@eslint/js@10.0.1", "globals@17.16.0")  # they need Node.js 20.19 or later
+PACKAGES = ("eslint@10.18.0", "@eslint/js@10.0.1", "globals@17.16.0")  # they need Node.js 20.19 or later
 CONFIG = Path(__file__).with_name("eslint") / "eslint.config.mjs"
 LAST_UNCHECKED_RELEASE = "b42f82c3"
 SUFFIXES = {".js", ".mjs", ".cjs"}

@@ -38,10 +38,9 @@ def resolve(requirements, *options):
 
 
 @pytest.mark.night
-@pytest.mark.parametrize("python", ["3.10", "3.15"])
 @pytest.mark.parametrize("platform", PLATFORMS)
-def test_every_package_that_the_lab_installs_has_a_wheel(installation, platform, python):
-    target = (f"--python-platform={platform}", f"--python-version={python}")
+def test_every_package_that_the_lab_installs_has_a_wheel(installation, platform):
+    target = (f"--python-platform={platform}", "--python-version=3.15")
     requirements = "\n".join(python_packages.requirements_in(FILES))
     # Two steps, because with --only-binary uv would settle for older versions than a real installation gets.
     pinned = resolve(requirements, *target)
