@@ -144,6 +144,8 @@ class Hub:
         }
         variables = {
             SETTINGS: json.dumps(settings),
+            # JupyterHub runs `alembic` from here to upgrade the database of an existing class.
+            "PATH": os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()]),
             # Of a broker by URL; its start has found them if they are unusual.
             "LABKIT_MANAGEMENT_URL": ",".join(broker.management_urls),
             "LABKIT_PROMETHEUS_URL": ",".join(broker.prometheus_urls),

@@ -13,7 +13,6 @@ from typing import Any
 from urllib.parse import unquote
 
 from filelock import FileLock
-from jupyterhub.app import JupyterHub
 from jupyterhub.auth import Authenticator
 from jupyterhub.handlers import BaseHandler, LoginHandler
 from jupyterhub.spawner import SimpleLocalProcessSpawner
@@ -83,9 +82,7 @@ class Codes(Authenticator):
 
 
 class Server(SimpleLocalProcessSpawner):
-    """A member's server. Its logins outlive it, so that a browser's tab can be used after the class was restarted."""
-
-    will_resume = True
+    """A member's server, in a sandbox if the class uses them."""
 
     def make_preexec_fn(self, name: str) -> None:
         """Leave the working directory to ``popen_kwargs``."""
@@ -110,10 +107,6 @@ class Server(SimpleLocalProcessSpawner):
             sandbox.interrupt(self.pid)
             await self.wait_for_death(self.interrupt_timeout)
         await super().stop(now)
-
-
-# This would delete the logins of servers that do not run yet.
-JupyterHub.cleanup_oauth_clients = lambda _: None
 
 
 class Directions(BaseHandler):

@@ -234,7 +234,6 @@ def test_a_code_leads_to_its_own_page_from_anyones_address_and_progress_has_the_
 
 
 @pytest.mark.night
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="ipykernel 6 answers a click when the cell has ended")
 def test_the_teacher_sees_what_the_class_predicts_while_a_cell_runs(browser, school):
     teacher = log_in(browser, school, "teacher")
     teacher.get_by_text(school.fingerprint).wait_for(timeout=READY)
@@ -306,7 +305,6 @@ def test_a_browser_stays_logged_in_when_the_class_begins_again(rabbitmq, any_bub
 
 
 @pytest.mark.night
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="ipykernel 6 answers a click when the cell has ended")
 def test_a_class_takes_a_teachers_course_with_a_vote_and_the_export(browser, rabbitmq, tmp_path):
     course = tmp_path / "Kurs für alle"
     create_course(course)
