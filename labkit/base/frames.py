@@ -1,14 +1,11 @@
 """Build the DataFrames that results hand over, without importing pandas any sooner."""
 
-import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 lazy from pandas import DataFrame
 
 from labkit.errors import UsageError
-
-TEXT = "text"  # pandas 3's "str", which pandas 2 has only under another name
 
 
 def data_frame(columns: Mapping[str, Any], dtypes: Mapping[str, str]) -> DataFrame:
@@ -19,11 +16,7 @@ def data_frame(columns: Mapping[str, Any], dtypes: Mapping[str, str]) -> DataFra
         what = "to_dataframe() needs pandas, which isn't installed."
         raise UsageError(what, do="Run `pip install pandas`.") from error
 
-    text = pandas.StringDtype(na_value=math.nan)
-    series = {
-        name: pandas.Series(columns[name], dtype=text if dtype == TEXT else dtype, copy=True)
-        for name, dtype in dtypes.items()
-    }
+    series = {name: pandas.Series(columns[name], dtype=dtype, copy=True) for name, dtype in dtypes.items()}
     return pandas.DataFrame(series, copy=False)
 
 

@@ -83,8 +83,7 @@ def show_widget(
 def heard_at_once(widget: Any) -> None:
     """Make this widget react to the browser also while a cell runs.
 
-    By default ipykernel 7.4 delays its events until the cell that created the widget has ended. ipykernel 6 always
-    delays them until the running cell has ended.
+    By default, ipykernel delays its events until the cell that created the widget has ended.
     """
     if widget.comm is not None:
         widget.comm._reply_subshell_for = None

@@ -125,9 +125,6 @@ class Link:
                 self.loop.start()
         except (AMQPError, AMQPConnectorException, OSError, UnicodeError) as error:
             self.close_reason = self.close_reason or error  # raised in a callback of ours
-        except AssertionError:  # pika before 1.5 raises it if an attempt to connect is cancelled
-            if not self._is_leaving():
-                raise
         finally:
             if not self.is_closed:
                 # After an exception pika's own socket stays open, and the broker would keep delivering to it.

@@ -7,7 +7,7 @@ from typing import Any
 
 lazy from pandas import DataFrame
 
-from labkit.base.frames import TEXT, frame_of_rows
+from labkit.base.frames import frame_of_rows
 from labkit.loads.load import COUNTED
 from labkit.loads.samples import Sample, SampledLoads
 from labkit.loads.series import LoadSeries
@@ -21,7 +21,7 @@ COUNTS = (
     "raw_unacknowledged",
     "direct_ready",
 )
-DTYPES = {"seconds": "float64", "worker": TEXT, **dict.fromkeys(COUNTS, "Int64"), "at_least": "boolean"}
+DTYPES = {"seconds": "float64", "worker": "str", **dict.fromkeys(COUNTS, "Int64"), "at_least": "boolean"}
 
 
 def loads_frame(loads: SampledLoads) -> DataFrame:

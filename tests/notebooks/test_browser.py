@@ -7,7 +7,6 @@ import re
 import urllib.request
 from urllib.parse import urlsplit
 
-import ipykernel
 import nbformat
 import pytest
 import zmq
@@ -138,8 +137,6 @@ def answers(client):
 
 def test_other_users_of_the_machine_cannot_read_a_notebooks_outputs(jupyterlab, tmp_path):
     """A kernel publishes its outputs on a port of loopback; JupyterLab has the keys, another user does not."""
-    if tuple(map(int, ipykernel.__version__.split(".")[:2])) < (7, 4):
-        pytest.skip("This kernel cannot encrypt.")
     address = urlsplit(jupyterlab)
     kernels = f"http://{address.netloc}/api/kernels"
     login = {"Authorization": f"token {address.query.removeprefix('token=')}"}

@@ -405,8 +405,7 @@ class Chart(Figure):
         shown = copy.deepcopy(self)
         shown.set_dpi(pyplot.rcParams["figure.dpi"])
         vars(shown).pop("_original_dpi", None)  # or else a scaled screen would bring back the old resolution
-        # Older versions of pyplot have no other public way to adopt a figure.
-        pyplot.figure(FigureClass=lambda *args, **options: shown)  # type: ignore[arg-type]
+        pyplot.figure(shown)
         with warnings.catch_warnings():
             if not warn:
                 warnings.filterwarnings("ignore", message=".*non-interactive")

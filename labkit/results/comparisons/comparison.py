@@ -11,7 +11,7 @@ from typing import Any, Literal
 lazy from pandas import DataFrame
 
 from labkit.base import checks
-from labkit.base.frames import TEXT, data_frame, stacked
+from labkit.base.frames import data_frame, stacked
 from labkit.base.user_files import save_files
 from labkit.base.words import called, csv_text, numbered_twins, plural, some
 from labkit.results.comparisons import (
@@ -199,7 +199,7 @@ class Comparison:
             values = {name: [*map(column, self.results)] for name, column in columns.items()}
             dtypes = {name: comparison_records.DTYPES.get(name, "float64") for name in columns}
             return data_frame({**values, "strategy": names}, dtypes)
-        dtypes = {"strategy": TEXT, **task_frames.DTYPES[per], "speed_up": "float64"}
+        dtypes = {"strategy": "str", **task_frames.DTYPES[per], "speed_up": "float64"}
         frames = [
             run.to_dataframe(per).assign(strategy=name, speed_up=run.facts.conditions.speed_up)
             for name, run in zip(names, self.runs, strict=True)

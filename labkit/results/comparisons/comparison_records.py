@@ -5,7 +5,6 @@ from functools import partial
 from statistics import median
 from typing import Any
 
-from labkit.base.frames import TEXT
 from labkit.results.comparisons.comparison_table import has_times
 from labkit.results.ranking.focus import Group, class_of, fullest, key_of
 from labkit.results.ranking.strategy_result import Result
@@ -24,7 +23,7 @@ STATISTICS = {
 }
 # Every other column is a float.
 DTYPES = {
-    **dict.fromkeys(("strategy", "workload"), TEXT),
+    **dict.fromkeys(("strategy", "workload"), "str"),
     **dict.fromkeys(
         ("done", "published", "workers", "redelivered", "done_twice", "lost", "stranded"), "int64"
     ),

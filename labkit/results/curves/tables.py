@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 lazy from pandas import DataFrame
 
-from labkit.base.frames import TEXT, data_frame, frame_of_rows
+from labkit.base.frames import data_frame, frame_of_rows
 from labkit.base.words import csv_text
 from labkit.results.comparisons.comparison_records import DTYPES
 from labkit.results.curves.curves import Curves, Point, Quantity
@@ -125,7 +125,7 @@ def _key_dtypes(curves: Curves) -> dict[str, str]:
     axis = curves.axis
     is_whole = all(isinstance(value, int) for value in axis.values)
     setting = {axis.name: "int64" if is_whole else "float64"} if axis.name else {}
-    return {**setting, "strategy": TEXT}
+    return {**setting, "strategy": "str"}
 
 
 def _measures(curves: Curves) -> list[str]:

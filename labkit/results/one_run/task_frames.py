@@ -8,7 +8,7 @@ from typing import Any
 lazy from pandas import DataFrame
 
 from labkit.base import checks
-from labkit.base.frames import TEXT, data_frame
+from labkit.base.frames import data_frame
 from labkit.ledger import Kind
 from labkit.ledger.events import Outcome
 from labkit.ledger.evidence import Evidence
@@ -19,13 +19,20 @@ from labkit.tasks import Task
 
 Columns = dict[str, Any]
 Moments = list[float | None]  # on the ledger's clock, by task number
-_WHO = {"task": TEXT, "worker": TEXT, "key": TEXT, "task_class": TEXT, "priority": "Int64", "cost": "float64"}
+_WHO = {
+    "task": "str",
+    "worker": "str",
+    "key": "str",
+    "task_class": "str",
+    "priority": "Int64",
+    "cost": "float64",
+}
 _TASK_TIMES = ("published", "delivered", "started", "finished", "wait", "duration", "time_to_finish")
 DTYPES = {
     "task": {
         **_WHO,
         **dict.fromkeys(_TASK_TIMES, "float64"),
-        "outcome": TEXT,
+        "outcome": "str",
         "deliveries": "int64",
         "times_done": "int64",
         "out_of_order": "bool",
@@ -35,7 +42,7 @@ DTYPES = {
         "delivery": "int64",
         "redelivered": "bool",
         **dict.fromkeys(("delivered", "started", "ended", "duration"), "float64"),
-        "outcome": TEXT,
+        "outcome": "str",
     },
 }
 # What became of a delivery whose work the lab didn't see end, by the event that took it from its worker

@@ -29,9 +29,9 @@ export function currentLesson(app) {
   return panel?.hasClass("jp-NotebookPanel") && isLesson(panel.model) ? panel.content : null;
 }
 
-/** Return true while a cell runs or waits for its turn. Its model only says so from JupyterLab 4.3 on. */
+/** Return true while a cell runs or waits for its turn. */
 export function isExecuting(cell) {
-  return cell.prompt === "*";
+  return cell.model.executionState === "running";
 }
 
 /** Call `action` whenever a session's kernel restarts, whether someone asked for that or it has crashed. */

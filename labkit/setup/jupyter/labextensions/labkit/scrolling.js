@@ -64,7 +64,7 @@ export function stopFollowing() {
  */
 export function follow(notebook, parts, spoiler) {
   stopFollowing();
-  // In this mode, the default in JupyterLab 4.2, a cell that is far off the screen isn't laid out and can't be measured.
+  // In this mode, which a user can choose, a cell that is far off the screen isn't laid out and can't be measured.
   if (notebook.notebookConfig.windowingMode === "full" && !notebook.activeCell?.inViewport) {
     notebook.scrollToItem(notebook.activeCellIndex).catch(() => {});
   }
