@@ -8,6 +8,7 @@ import os
 import re
 import socket
 import ssl
+import subprocess
 import sys
 from types import SimpleNamespace
 
@@ -17,6 +18,7 @@ import pytest
 import requests
 import websocket
 from jupyter_client.session import Session
+from jupyterhub import dbutil
 from playwright.sync_api import expect
 from support.base.servers import free_port
 from support.browser import anonymous_requests
@@ -275,16 +277,29 @@ def test_only_the_teacher_gets_the_teachers_page(school):
     assert status("learner-01", "learner-01") == 404
 
 
+def downgrade_hub_database(file):
+    """Give the database the schema of JupyterHub 6.1."""
+    settings = file.with_name("alembic.ini")
+    dbutil.write_alembic_ini(settings, f"sqlite:///{file}")
+    subprocess.run([sys.executable, "-m", "alembic", "-c", settings, "downgrade", "f460b0348206"], check=True)
+
+
 @pytest.mark.night
-def test_a_browser_stays_logged_in_when_the_class_begins_again(rabbitmq, any_bubblewrap, tmp_path):
+def test_a_class_stored_by_jupyterhub_6_1_restarts_and_a_tab_needs_only_a_reload(
+    rabbitmq, any_bubblewrap, tmp_path
+):
     port = free_port()
     command = [sys.executable, "-m", "labkit", "class", "--learners", 1, "--port", port]
     options = ["--allow-root"] if os.geteuid() == 0 else []
     address = f"http://127.0.0.1:{port}"
+    # A teacher doesn't activate the virtual environment.
+    variables = {"LABKIT_HOME": tmp_path, "LABKIT_BROKER": "node", "PATH": os.defpath}
     with requests.Session() as browser:
         for begins in range(2):
             flags = options if begins else [*options, "--no-sandbox"]
-            with Program(*command, *flags, LABKIT_HOME=tmp_path, LABKIT_BROKER="node") as program:
+            if begins:
+                downgrade_hub_database(tmp_path / ".labkit" / "class" / "hub.sqlite")
+            with Program(*command, *flags, **variables) as program:
                 code = program.wait_for(r"^ +learner-01 +([a-z]{8})$", STARTED)[1]
                 program.wait_for("All servers are ready", STARTED)
                 family = psutil.Process(program.process.pid).children(recursive=True)
@@ -295,7 +310,7 @@ def test_a_browser_stays_logged_in_when_the_class_begins_again(rabbitmq, any_bub
                     browser.get(f"{address}/hub/login", timeout=60)
                     form = {"username": "code", "password": code, "_xsrf": browser.cookies.get("_xsrf")}
                     browser.post(f"{address}/hub/login", data=form, timeout=60)
-                    browser.get(f"{address}/user/learner-01/lab", timeout=60)
+                browser.get(f"{address}/user/learner-01/lab", timeout=60)
                 status = browser.get(
                     f"{address}/user/learner-01/api/status", allow_redirects=False, timeout=60
                 )
