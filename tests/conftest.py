@@ -263,7 +263,9 @@ def shared_cluster(rabbitmq, tmp_path_factory):
 def cluster(shared_cluster):
     """All three running, whatever the test before has done to them."""
     # The nodes share the cores with each other, and with the brokers of up to five other test processes.
-    shared_cluster.start(timeout=len(shared_cluster.nodes) * brokers.START_TIMEOUT, on_progress=lambda _: None)
+    shared_cluster.start(
+        timeout=len(shared_cluster.nodes) * brokers.START_TIMEOUT, on_progress=lambda _: None
+    )
     return shared_cluster
 
 

@@ -3,6 +3,7 @@
 import ast
 import re
 import sys
+import tomllib
 
 from support.commands.terminal import ROOT
 
@@ -47,9 +48,8 @@ def pinned(*paths):
 
 def test_every_imported_package_is_declared_and_pinned():
     imported = imported_distributions()
-    project = (ROOT / "pyproject.toml").read_text("utf-8")
-    dependencies = re.search(r"^dependencies = \[$(.*?)^\]", project, re.M | re.S)[1]
-    assert imported - set(re.findall(r'^ +"([\w-]+)', dependencies, re.M)) == OPTIONAL
+    dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["dependencies"]
+    assert imported - {re.match(r"[\w-]+", dependency)[0] for dependency in dependencies} == OPTIONAL
     assert imported - pinned(ROOT / "requirements.txt") == OPTIONAL
     other_files = [ROOT / "tests" / "requirements.txt", *(ROOT / "labkit").rglob("*requirements.txt")]
     assert OPTIONAL - pinned(*other_files) == set()

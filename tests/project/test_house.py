@@ -16,7 +16,7 @@ PICTURES = ("matplotlib", "ipywidgets", "IPython", "anywidget")
 
 # What may be imported inside a function: what is heavy and not always needed …
 HEAVY = {
-    *("matplotlib", "pandas", "IPython", "ipywidgets", "anywidget", "tabulate", "traitlets", "trustme"),
+    *("matplotlib", "pandas", "IPython", "ipywidgets", "anywidget", "rich", "traitlets", "trustme"),
     "joblib",  # which the small package lacks
 }
 # … everything where nothing may be installed yet, where pytest or JupyterLab would wait for it while they start, and

@@ -5,6 +5,7 @@ import io
 import math
 from pathlib import Path
 
+from labkit.base.decoding import encoding_of
 from labkit.base.words import csv_text
 from labkit.errors import SavedRunError
 
@@ -15,7 +16,8 @@ def read_rows(path: Path, kind: str) -> list[dict[str, str]]:
         problem = f"has no {path.name}" if path.parent.is_dir() else "isn't a folder"
         raise SavedRunError(f"{path.parent} {problem}.", do=f"Pass the folder in which a {kind} was saved.")
     try:
-        text = _decoded(path.read_bytes())
+        content = path.read_bytes()
+        text = content.decode(encoding_of(content), "replace")
         separator = max(",;\t", key=text.partition("\n")[0].count)
         heads, *rows = [*filter(any, csv.reader(io.StringIO(text, newline=""), delimiter=separator))] or [[]]
     except (OSError, csv.Error) as error:
@@ -41,10 +43,3 @@ def number(cell: str) -> float:
 def damaged(path: Path, kind: str, problem: str) -> SavedRunError:
     """Return the error for a damaged file of a saved "comparison" or "study"."""
     return SavedRunError(f"{path} is damaged: {problem}.", do=f"Restore the file, or save the {kind} again.")
-
-
-def _decoded(content: bytes) -> str:
-    try:
-        return content.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        return content.decode("cp1252", "replace")

@@ -1,6 +1,5 @@
 """Open a file, a DataFrame or a list of records as a table."""
 
-import codecs
 import contextlib
 import csv
 import io
@@ -22,6 +21,7 @@ from pandas.io.common import get_handle  # type: ignore[import-not-found]  # pan
 from python_calamine import CalamineError, CalamineWorkbook, SheetTypeEnum
 
 from labkit.base import checks
+from labkit.base.decoding import encoding_of
 from labkit.base.words import plural
 from labkit.errors import UsageError
 from labkit.tasks.reading import logs
@@ -118,21 +118,8 @@ def read_beginning(path: Path) -> tuple[str, str]:
     """Return the beginning of a text file, and the file's encoding."""
     with opened(path) as file:
         head = file.read(SAMPLE_BYTES)
-    encoding = _encoding(head)
+    encoding = encoding_of(head)
     return head.decode(encoding, errors="ignore"), encoding
-
-
-def _encoding(head: bytes) -> str:
-    """Return UTF-8, UTF-16 or UTF-32 if the bytes are that, otherwise Windows' code page.
-
-    Numbers and dates are the same in all code pages, so a wrong guess among these does no harm.
-    """
-    encoding = json.detect_encoding(head)
-    try:
-        codecs.getincrementaldecoder(encoding)().decode(head)
-    except UnicodeDecodeError:
-        return "cp1252"
-    return encoding
 
 
 def _from_celery_log(path: Path, encoding: str) -> Table:

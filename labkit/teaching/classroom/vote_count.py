@@ -129,7 +129,7 @@ def has_state(answer: str, cell: str, state: str) -> bool:
 def clean_text(value: object, limit: int = MAX_TEXT) -> str:
     """Return the first ``limit`` characters of a value from a message, safe to show and to export.
 
-    JSON can contain lone surrogates, which UTF-8 can't encode, and NUL, which Python 3.10 can't write to a CSV file.
+    JSON can contain lone surrogates, which UTF-8 can't encode, and NUL, which isn't text.
     Both become "?".
     """
     return str(value)[:limit].encode(errors="replace").decode().replace("\0", "?")

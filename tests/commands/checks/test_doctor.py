@@ -72,12 +72,12 @@ def doctor(monkeypatch, capsys):
 
 @pytest.fixture
 def requiring(tmp_path, monkeypatch):
-    """A function that makes the lab pin an old tabulate and allow this range, in a checkout without a .venv."""
+    """A function that makes the lab pin an old segno and allow this range, in a checkout without a .venv."""
 
     def require(allowed):
-        (tmp_path / "requirements.txt").write_text("tabulate==0.1\nonly-pinned==1.0\n")
+        (tmp_path / "requirements.txt").write_text("segno==0.1\nonly-pinned==1.0\n")
         (tmp_path / "pyproject.toml").write_text(
-            f"""[project]\ndependencies = ["tabulate{allowed}", "other; sys_platform == 'none'"]"""
+            f"""[project]\ndependencies = ["segno{allowed}", "other; sys_platform == 'none'"]"""
         )
 
     for module in (bootstrap, python_packages):

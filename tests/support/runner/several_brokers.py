@@ -7,13 +7,12 @@ import secrets
 from unittest import mock
 from xml.etree import ElementTree
 
-from tabulate import tabulate
-
 from labkit import brokers
 from labkit.base.paths import state_path
 from labkit.base.progress import say
 from labkit.commands.shared import arguments
 from labkit.errors import LabError, SetupError
+from labkit.results.table_text import text_table
 from labkit.setup.consent import user_agrees
 from labkit.setup.docker_cli import engine_answers, has_image
 
@@ -68,7 +67,7 @@ def run(names, wanted, pytest, yes=False):
             )
             good = False
     head = ["Broker", "RabbitMQ", "Passed", "Failed", "Skipped", "Minutes", ""]
-    say(f"\n{tabulate(rows, head, tablefmt='plain', disable_numparse=True)}")
+    say(f"\n{text_table(rows, head, rule=False)}")
     return 0 if good else 1
 
 
