@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+lazy import pandas
 lazy from pandas import DataFrame
 
 from labkit.errors import UsageError
@@ -27,8 +28,6 @@ def frame_of_rows(rows: Sequence[Mapping[str, Any]], dtypes: Mapping[str, str]) 
 
 def stacked(frames: Sequence[DataFrame], dtypes: Mapping[str, str]) -> DataFrame:
     """Return the rows of all these frames, with the columns and types of ``dtypes``."""
-    import pandas
-
     if not frames:
         return frame_of_rows([], dtypes)
     whole = pandas.concat(frames, ignore_index=True)

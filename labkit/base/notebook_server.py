@@ -8,6 +8,10 @@ import sys
 from pathlib import Path
 from typing import Any
 
+lazy import psutil
+lazy import requests
+lazy from ipykernel.connect import get_connection_file
+
 from labkit.base.location import ROOT
 from labkit.base.log import ignoring
 from labkit.base.typed_commands import join_command
@@ -43,8 +47,6 @@ def missing_widgets() -> tuple[str, ...]:
     server = None if has_lab() else _server_info()
     if server is None:
         return ()
-    import requests
-
     with ignoring(OSError, ValueError, LookupError), requests.Session() as session:
         session.trust_env = False  # the token must not go through a proxy
         session.headers["Authorization"] = f"token {server['token']}"
@@ -60,9 +62,6 @@ def _server_info() -> dict[str, Any] | None:
     """Return the address and token that the server has saved next to this kernel's connection file."""
     if "JPY_SESSION_NAME" not in os.environ:
         return None
-    import psutil
-    from ipykernel.connect import get_connection_file
-
     with ignoring(psutil.Error, OSError, SystemError, RuntimeError, ValueError):
         runtime_folder = Path(get_connection_file()).parent
         for process in psutil.Process().parents():

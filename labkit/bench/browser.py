@@ -5,6 +5,8 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from typing import Any
 
+lazy from playwright.sync_api import sync_playwright
+
 from labkit.setup import system_packages
 
 
@@ -20,8 +22,6 @@ def missing_browser() -> str:
 @contextlib.contextmanager
 def chromium() -> Iterator[Any]:
     """Run a headless Chromium during this block."""
-    from playwright.sync_api import sync_playwright
-
     with sync_playwright() as playwright:
         path = str(system_packages.browser())
         browser = playwright.chromium.launch(executable_path=path, args=["--disable-gpu"])

@@ -5,6 +5,8 @@ import ssl
 from collections.abc import Sequence
 from pathlib import Path
 
+lazy import trustme
+
 from labkit.base.paths import has_content, write_private
 
 NAMES = ("localhost", "127.0.0.1")
@@ -25,8 +27,6 @@ class Certificates:
         """Write the certificates, unless they exist."""
         if all(map(has_content, (self.authority, self.authority_key, self.node))):
             return
-        import trustme
-
         authority = trustme.CA(organization_name="work-queue lab")
         node = authority.issue_cert(*self.names, common_name=self.names[0][:MAX_COMMON_NAME_LENGTH])
         for file, content in (

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.base.garbage import collector_paused
+lazy from labkit.lesson import votes
 
 PRESENCE_INTERVAL = 20  # minimum seconds between two reports of the lesson that a learner is in
 VS_CODE_NOTEBOOK = "__vsc_ipynb_file__"  # the variable in which VS Code gives a kernel its notebook's path
@@ -60,8 +61,6 @@ def _prepare_for(shell: Any, notebook: Path) -> None:
 
 def _report_presence(shell: Any) -> None:
     """Tell the teacher's page that a learner is in this lesson: now, and again as they run its cells."""
-    from labkit.lesson import votes
-
     next_report = time.monotonic()
 
     def report(_cell: object = None) -> None:

@@ -11,6 +11,7 @@ from labkit.results.comparisons.comparison import Comparison
 from labkit.results.run_facts.notes import OVERHEAD_NOTE
 from labkit.results.run_facts.overhead import overhead_text
 from labkit.tasks import Task
+lazy from labkit.results.one_run.simulated import SimulatedWorkload
 
 
 @checks.known_settings()
@@ -73,7 +74,6 @@ def predicted(plan: ComparisonPlan) -> Comparison:
     """Return the model's results for a planned comparison. UsageError if the model can't simulate it."""
     # These load NumPy, which every Lab and the judge would otherwise wait for.
     from labkit.compare.model.replay import simulated_result
-    from labkit.results.one_run.simulated import SimulatedWorkload
 
     plan.check_model()
     workload = SimulatedWorkload(plan.tasks, plan.pace)

@@ -32,8 +32,6 @@ class OpenTaps(list["LabTap"]):
         self, session: LabSession, ledger: Ledger, *, port: int, loads: bool | None, **settings: Any
     ) -> LabTap:
         """Open a tap in front of the broker; see ``Lab.tap``. It leaves the list when it is closed."""
-        from labkit.lab.lab_tap import LabTap  # most scripts never open one
-
         try:
             tap = LabTap(
                 session.parameters("tap"),

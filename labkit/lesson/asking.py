@@ -6,6 +6,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+lazy import anywidget
+lazy import ipywidgets
+
 from labkit.base.notebook import heard_at_once, in_notebook, show_widget
 from labkit.base.notebook_server import missing_widgets
 from labkit.base.package_files import read_text
@@ -38,16 +41,12 @@ def ask(
     if not in_notebook():
         print(plain)
         return
-    import ipywidgets
-
     box = question_box([ipywidgets.HTML(_STYLE + title), *widgets()])
     show_widget(box, plain, title + static, uses_anywidget=False, metadata=metadata)
 
 
 def question_box(widgets: Sequence[Any]) -> Any:
     """Return a box in which these widgets work with a keyboard and a screen reader. The first one names the group."""
-    import ipywidgets
-
     children = list(widgets)
     if not missing_widgets():
         children.append(_answer_controls()())
@@ -58,8 +57,6 @@ def question_box(widgets: Sequence[Any]) -> Any:
 
 def feedback_area(markup: str = "") -> Any:
     """Return an HTML widget for a question's box. Screen readers announce each change of its ``value``."""
-    import ipywidgets
-
     area = ipywidgets.HTML(markup)
     area.add_class("labkit-feedback")
     return area
@@ -68,7 +65,6 @@ def feedback_area(markup: str = "") -> Any:
 @functools.cache
 def _answer_controls() -> Any:
     """Return the class of an invisible widget that adds keys and ARIA roles to the widgets beside it."""
-    import anywidget
 
     class AnswerControls(anywidget.AnyWidget):
         _esm = read_text(Path(__file__).with_name("answer_controls.js"))
@@ -81,8 +77,6 @@ def radio_buttons(options: Sequence[str], chosen: Callable[[str], object], selec
 
     ``selected`` was chosen before, if it is one of the options.
     """
-    import ipywidgets
-
     value = selected if selected in options else None
     buttons = ipywidgets.RadioButtons(options=list(options), value=value, layout={"width": "max-content"})
     buttons.add_class("labkit-choice")

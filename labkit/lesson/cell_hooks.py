@@ -12,6 +12,8 @@ import re
 from pathlib import Path
 from typing import Any
 
+lazy from IPython.utils.capture import capture_output
+
 from labkit.base.log import ignoring
 from labkit.base.notebook import STOPPED, in_notebook, interrupted, show, take_interventions
 from labkit.compare.course_file import load_course
@@ -287,8 +289,6 @@ class CellHooks:
 
     def _run_again(self, lesson: LessonFile, cells: list[Cell]) -> None:
         """Run these cells of the section in a new experiment. Their outputs are in the notebook already."""
-        from IPython.utils.capture import capture_output
-
         print("This cell needs a fresh start, so the lab is rerunning the cells above it first.")
         sources = self._ran
         self._begin(self._section or "")

@@ -7,6 +7,8 @@ from collections.abc import Callable, Collection
 from typing import Any
 from urllib.parse import quote, urlsplit
 
+lazy import ipywidgets
+
 from labkit import brokers, management
 from labkit.base import notebook_server
 from labkit.base.log import ignoring
@@ -167,8 +169,6 @@ class PageQuestion:
         ask(title, plain, lambda: self._widgets(login))
 
     def _widgets(self, login: str = "") -> list[Any]:
-        import ipywidgets
-
         entry = ipywidgets.Text(
             description="Your answer", placeholder="Your answer", layout={"width": "22em"}
         )

@@ -5,6 +5,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+lazy import ipywidgets
+
 from labkit.base import checks
 from labkit.base.markup import fragment
 from labkit.base.notebook import show
@@ -280,8 +282,6 @@ class _Number(Prediction):
         return bool(abs(self.answer - outcome) <= self.within * abs(outcome))
 
     def _widgets(self) -> list:
-        import ipywidgets
-
         known = "" if self.answer is None else str(self.answer)
         name = f"Your prediction ({self.unit})" if self.unit else "Your prediction"
         entry = ipywidgets.Text(known, description=name, placeholder="a number")
@@ -367,8 +367,6 @@ class _Grid(Prediction):
         return as_html([f"{row}, {column}: {states}" for row in self.rows for column in self.columns])
 
     def _widgets(self) -> list:
-        import ipywidgets
-
         def cell(row: str, column: str) -> ipywidgets.Dropdown:
             options, known = ["?", *self.states], (self.answer or {}).get((row, column))
             value = known if known in options else "?"

@@ -3,6 +3,8 @@
 from http import HTTPStatus
 from typing import Any
 
+lazy import ipywidgets
+
 from labkit.base.log import ignoring
 from labkit.base.notebook import edit_tracebacks, interrupted, show_widget
 from labkit.base.notebook_server import missing_widgets
@@ -27,8 +29,6 @@ class RestartButton:
     """A button with a status line, as a ``widget``. The slide show reads its state from ``data-labkit-broker``."""
 
     def __init__(self, lab: Lab) -> None:
-        import ipywidgets
-
         self._lab = lab
         self._status = feedback_area()
         layout = {"width": "max-content", "height": "auto", "padding": ".3em 1em"}

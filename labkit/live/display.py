@@ -10,6 +10,9 @@ import json
 from collections.abc import Callable, Sequence
 from typing import Any
 
+lazy import anywidget
+lazy import traitlets
+
 from labkit.base.live_screen import LiveScreen
 from labkit.base.log import ignoring
 from labkit.base.notebook import heard_at_once, in_notebook, runs_for_readers, show, widget_advice
@@ -41,8 +44,6 @@ def show_players(runs: Sequence[Any]) -> None:
 @functools.cache
 def _widget_class() -> Any:
     """Return the widget's class. It is defined on first use, because importing anywidget is slow."""
-    import anywidget
-    import traitlets
 
     class LiveView(anywidget.AnyWidget):
         """The browser collects the scenes as they change, and asks for those that it has missed."""

@@ -9,6 +9,9 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+lazy import anywidget
+lazy import traitlets
+
 from labkit.base import checks
 from labkit.base.words import natural
 from labkit.live import front_end
@@ -35,8 +38,6 @@ Frame = dict[str, Any]
 @functools.cache
 def _widget_class() -> Any:
     """Return the widget's class. It is defined on first use, because importing anywidget is slow."""
-    import anywidget
-    import traitlets
 
     class LoadsView(anywidget.AnyWidget):
         """Each frame replaces the previous one, so neither the kernel nor the browser keeps a history."""

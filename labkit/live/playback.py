@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, overload
 
+lazy import ipywidgets
+
 from labkit.base import checks
 from labkit.base.notebook import show
 from labkit.errors import UsageError
@@ -132,8 +134,6 @@ class Playback(PlayedRun):
 
     def buttons(self) -> Any:
         """Return an empty widget. The picture has its own controls, so there is no need to call this."""
-        import ipywidgets
-
         return ipywidgets.HBox()
 
     # --- the thread --------------------------------------------------------------------------

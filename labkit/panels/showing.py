@@ -20,6 +20,7 @@ from labkit.panels.experiment import PanelExperiment
 from labkit.panels.hands_on_setup import Edition
 from labkit.panels.runner import STOP_TIMEOUT, Runner
 lazy from labkit.panels.hands_on_panel import HandsOnPanel
+lazy from labkit.panels.panel import Panel
 
 NEEDS_LAB = "To use the controls, start the lab with python3 -m labkit, open this lesson, and run this cell."
 
@@ -34,8 +35,6 @@ def show(lab: Lab, experiment: PanelExperiment) -> None:
     """
 
     def create_widget() -> Any:
-        from labkit.panels.panel import Panel
-
         return Panel(lab, experiment, _cell_running().is_set).widget
 
     _show(lab, experiment, create_widget)
@@ -65,8 +64,6 @@ def _show(lab: Lab, experiment: PanelExperiment, create_widget: Callable[[], Any
 
 def open_hands_on(lab: Lab, edition: Edition, cell_running: Callable[[], bool] = bool) -> HandsOnPanel:
     """Return a hands-on panel that replaces the lesson's previous one, and turns off when the lesson moves on."""
-    from labkit.panels.hands_on_panel import HandsOnPanel
-
     if (previous := _hands_on.pop(lab.lesson, None)) is not None:
         previous.close(STOP_TIMEOUT)
     # The panel keeps working after the lesson's last cell has deleted the lesson's virtual host.

@@ -22,6 +22,7 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 lazy import tomllib
+lazy from importlib import metadata
 
 from labkit.base import file_lock, run_command
 from labkit.base.location import SERVES, base_python
@@ -72,8 +73,6 @@ def _package_name(requirement: str) -> str:
 
 
 def _unmet(wanted: list[str]) -> list[str]:
-    from importlib import metadata  # here, because it is slow to import and most commands do not need it
-
     try:
         from packaging.requirements import Requirement
     except ImportError:  # JupyterLab needs it, so that is missing, too

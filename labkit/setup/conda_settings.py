@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+lazy import yaml
+
 from labkit.errors import SetupError
 
 CHANNEL = "conda-forge"
@@ -96,8 +98,6 @@ def _is_url(value: object) -> bool:
 
 
 def _read_file(file: Path) -> dict[str, Any]:
-    import yaml
-
     try:
         settings = yaml.safe_load(file.read_bytes())  # as bytes, so that it detects UTF-16
     except yaml.YAMLError:

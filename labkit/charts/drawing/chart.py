@@ -23,6 +23,7 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.transforms import ScaledTranslation
 from PIL import Image
+lazy from matplotlib import pyplot
 
 from labkit.base import checks
 from labkit.base.notebook import in_notebook
@@ -399,8 +400,6 @@ class Chart(Figure):
 
             display(self)
             return
-        from matplotlib import pyplot
-
         # The window gets a copy, so that resizing or zooming doesn't change what savefig writes.
         shown = copy.deepcopy(self)
         shown.set_dpi(pyplot.rcParams["figure.dpi"])

@@ -14,7 +14,10 @@ from labkit.base.paths import require_trusted_owner, state_directory, state_path
 from labkit.base.shared_files import write_if_changed
 from labkit.base.typed_commands import as_typed
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, LabError
+lazy from labkit import brokers
 lazy from labkit.brokers import Broker
+lazy from labkit.brokers.local_broker import LocalBroker
+lazy from labkit.management.http_client import PUBLIC_AUTHORITIES
 
 
 def variables_for(broker: Broker) -> dict[str, str]:
@@ -22,8 +25,6 @@ def variables_for(broker: Broker) -> dict[str, str]:
 
     If LABKIT_CA names a certificate authority, SSL_CERT_FILE includes it, because Celery looks nowhere else.
     """
-    from labkit.brokers.local_broker import LocalBroker
-
     # A shell can be opened before the broker's first start, and keeps its variables.
     if isinstance(broker, LocalBroker) and not broker.login.is_chosen():
         broker.update_password()
@@ -40,8 +41,6 @@ def variables_for(broker: Broker) -> dict[str, str]:
 
 def _add_public_authorities(file: str) -> str:
     """Return a file that also has the certificate authorities that curl, uv and others need for the internet."""
-    from labkit.management.http_client import PUBLIC_AUTHORITIES
-
     public = ssl.get_default_verify_paths().cafile or PUBLIC_AUTHORITIES
     bundle = state_directory() / "authorities.pem"
     content = Path(file).read_bytes() + b"\n" + Path(public).read_bytes()
@@ -54,8 +53,6 @@ def _broker_in_use() -> Broker:
 
     A broker that a lesson has killed or is restarting counts as in use, so that workers can wait for it.
     """
-    from labkit import brokers
-
     require_trusted_owner(state_path())
     with ignoring(BrokerNotInstalledError):  # starting it installs it
         broker = brokers.find(fetch=False)

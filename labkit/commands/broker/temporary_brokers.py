@@ -6,6 +6,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from labkit.commands.shared import arguments
+lazy from labkit.brokers import ports
+lazy from labkit.brokers.private_broker import PrivateBroker
 
 
 @contextlib.contextmanager
@@ -14,9 +16,6 @@ def temporary_brokers(folder: Path, count: int, *, yes: bool) -> Iterator[Sequen
 
     If the lab's broker is not a private node, start that instead, and yield ``[None]``.
     """
-    from labkit.brokers import ports
-    from labkit.brokers.private_broker import PrivateBroker
-
     with contextlib.ExitStack() as undo:
         if not isinstance(arguments.find_broker(yes=yes), PrivateBroker):
             undo.enter_context(arguments.broker_meanwhile(yes=yes))

@@ -11,6 +11,7 @@ from labkit.base.progress import say
 from labkit.commands.shared import arguments
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
+lazy from labkit.bench import report
 
 ROUNDS = 5
 
@@ -38,8 +39,6 @@ def run(args: argparse.Namespace) -> int:
     Returns 0 even if a goal is missed. Raises LabError if a section could not be measured.
     """
     bootstrap.ensure_environment(args.argv)
-    from labkit.bench import report
-
     if args.save is not None and not args.save.absolute().parent.is_dir():
         raise UsageError(f"The folder {args.save.absolute().parent} doesn't exist.", do="Create it first.")
     with arguments.broker_meanwhile(install=False) as broker:

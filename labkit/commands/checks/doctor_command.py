@@ -12,6 +12,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+lazy import psutil
+lazy from jupyter_client.manager import start_new_kernel
+
 from labkit import __version__
 from labkit.base.log import logger
 from labkit.base.paths import INSTALLED, hub_user
@@ -223,8 +226,6 @@ def _ports() -> Iterator[Diagnosis]:
 
 
 def _kernel() -> Iterator[Diagnosis]:
-    from jupyter_client.manager import start_new_kernel
-
     silent = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
     for attempt in range(1, KERNEL_ATTEMPTS + 1):
         try:
@@ -253,8 +254,6 @@ def _disk() -> Iterator[Diagnosis]:
 
 
 def _memory() -> Iterator[Diagnosis]:
-    import psutil
-
     free = psutil.virtual_memory().available
     found = f"{free / 1e9:.1f} GB free; a three-node cluster needs about 1 GB"
     if free < CLUSTER_NEEDS:

@@ -45,6 +45,7 @@ from collections.abc import Sequence
 from labkit.commands.shared import arguments
 from labkit.errors import SetupError, UsageError
 from labkit.setup import bootstrap, consent, system_packages
+lazy from labkit.commands.checks.lesson_check import check_core_lessons
 
 TESTS = bootstrap.ROOT / "tests"
 BROKER = re.compile(r"(node|\d+(\.\d+)*)(\+(quorum|strict|user))*")
@@ -99,8 +100,6 @@ def _check_installation(args: argparse.Namespace) -> int:
             do="Run the command without arguments to check the core lessons, or run it in a clone of the repository.",
         )
     arguments.ensure_environment(args)
-    from labkit.commands.checks.lesson_check import check_core_lessons
-
     return check_core_lessons(yes=args.yes)
 
 

@@ -36,8 +36,15 @@ from labkit.commands.shared import arguments
 from labkit.commands.shared.invalid_arguments import blaming_arguments
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
-lazy from labkit.compare import Comparison, ComparisonPlan
-lazy from labkit.compare.preparation.rough_plan import RoughPlan
+lazy from labkit.compare import Comparison, ComparisonPlan, Race, RaceObserver, load_course, save
+lazy from labkit.compare.preparation.planning import ANNOUNCED_FROM, defaults_of
+lazy from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
+lazy from labkit.compare.racing.worker_pool import ONLY_THREADS_RACE
+lazy from labkit.compare.saving import check_folder
+lazy from labkit.compare.simulation import predicted
+lazy from labkit.compare.strategies.scaling.strategy import Autoscale
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
+lazy from labkit.tools.plan.worker_counts import MAX_STAND_INS
 
 MAX_REPLAYED_TASKS = 50_000  # for the estimate; a larger file is first judged by a sample
 
@@ -120,8 +127,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Compare the strategies, print the table, and save the results if ``--save`` is given."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.compare import load_course
-
     load_course()
     if args.list:
         print_catalog()
@@ -151,9 +156,6 @@ def run(args: argparse.Namespace) -> int:
 
 def _refuse_options_for_scaling(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     """Raise UsageError if a strategy uses autoscaling, and options for the model or for curves are given."""
-    from labkit.compare.preparation.planning import defaults_of
-    from labkit.compare.strategies.scaling.strategy import Autoscale
-
     names = ("simulate", "overhead", "vary", "seeds", "measure")
     options = [f"--{name}" for name in names if getattr(args, name)]
     for strategy in settings.get("strategies") or defaults_of(args.scenario).strategies:
@@ -178,11 +180,6 @@ def _refuse_unused_options(args: argparse.Namespace) -> None:
 
 def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     """Check, describe and run the race, unless it is so long that the user would rather simulate it."""
-    from labkit.compare import ComparisonPlan
-    from labkit.compare.preparation.planning import ANNOUNCED_FROM
-    from labkit.compare.racing.worker_pool import ONLY_THREADS_RACE
-    from labkit.compare.saving import check_folder
-
     with blaming_arguments():
         has_command = any(compare_own_worker.commands_of(args, settings))
         plan = _plan({**settings, "obstacle": ONLY_THREADS_RACE if has_command else ""})
@@ -210,8 +207,6 @@ def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> 
 def _plan(settings: Mapping[str, Any]) -> ComparisonPlan | RoughPlan:
     """Return the plan for the race; only a rough one if that is enough to rule out a large file."""
     from labkit.compare import plan_comparison
-    from labkit.compare.preparation.rough_plan import rough_plan
-    from labkit.tasks.reading.recorded import RecordedWorkload
 
     workload = settings.get("workload")
     if isinstance(workload, RecordedWorkload) and len(workload) > MAX_REPLAYED_TASKS:
@@ -223,7 +218,6 @@ def _plan(settings: Mapping[str, Any]) -> ComparisonPlan | RoughPlan:
 
 
 def _race(args: argparse.Namespace, settings: Mapping[str, Any], printed_warnings: list[str]) -> None:
-    from labkit.compare import Race, RaceObserver
     from labkit.lab import Lab
 
     class BrokerWarnings(RaceObserver):
@@ -249,8 +243,6 @@ def _race(args: argparse.Namespace, settings: Mapping[str, Any], printed_warning
 
 def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     from labkit.compare import plan_comparison
-    from labkit.compare.saving import check_folder
-    from labkit.compare.simulation import predicted
 
     # These can only be left over from a race that the user has decided against.
     shared = {
@@ -276,14 +268,10 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
 
 def _has_arrival_file(args: argparse.Namespace, settings: Mapping[str, Any]) -> bool:
     """Return True if the workload is a file on which ``plan`` can compare strategies."""
-    from labkit.tools.plan.worker_counts import MAX_STAND_INS
-
     return has_file(args) and settings["workload"].stand_in_share <= MAX_STAND_INS
 
 
 def _save(comparison: Comparison, folder: Path | None, details: bool) -> None:
-    from labkit.compare import save
-
     if folder is None:
         return
     with waiting("Saving"):

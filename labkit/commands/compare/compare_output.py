@@ -9,13 +9,14 @@ from pathlib import Path
 
 from labkit.base.progress import say
 from labkit.base.words import listed, plural
-lazy from labkit.compare import Comparison, ComparisonPlan
+lazy from labkit.commands.compare.strategy_option import parse_strategies
+lazy from labkit.compare import SCENARIOS, Comparison, ComparisonPlan
+lazy from labkit.compare.scenarios import scenario_of
+lazy from labkit.compare.strategies.strategy import named_strategies
 
 
 def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:
     """Print what is about to be compared; with ``details``, also how. The verdict covers that as well."""
-    from labkit.compare import SCENARIOS
-
     say_wrapped(f"{plan.title}: {plan.description}")
     if not details:
         return
@@ -55,9 +56,6 @@ def print_saved(paths: Sequence[Path], *, details: bool = False, say: Callable[[
 
 def print_catalog() -> None:
     """Print the strategies and scenarios, including those of the course."""
-    from labkit.compare import SCENARIOS
-    from labkit.compare.strategies.strategy import named_strategies
-
     say("Strategies (--strategy NAME):")
     _print_entries({name: strategy.summary for name, strategy in named_strategies().items()})
     say("\nScenarios (--scenario NAME):")
@@ -74,10 +72,6 @@ def _print_entries(summaries: Mapping[str, str]) -> None:
 
 def print_code(args: argparse.Namespace) -> None:
     """Print the pika code of the strategies, with everything else as comments, so that the output is valid Python."""
-    from labkit.commands.compare.strategy_option import parse_strategies
-    from labkit.compare.scenarios import scenario_of
-    from labkit.compare.strategies.strategy import named_strategies
-
     strategies = parse_strategies(filter(None, [args.code, *(args.strategy or ())]))
     if not strategies:
         strategies = list(

@@ -7,6 +7,11 @@ from typing import Any
 
 from labkit.errors import UsageError
 lazy from labkit.compare import ComparisonPlan
+lazy from labkit.compare.preparation.planning import defaults_of
+lazy from labkit.compare.racing.worker_pool import check_kind, check_plan
+lazy from labkit.tasks.patterns import pattern_of
+lazy from labkit.tasks.poisson_arrivals import POISSON
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
 
 EXTRA_RUN_TIME = 600.0  # seconds that a run may take beyond three times the estimate, which is only a guess
 
@@ -31,16 +36,12 @@ def refuse_options(args: argparse.Namespace) -> None:
 
 def commands_of(args: argparse.Namespace, settings: Mapping[str, Any]) -> list[str]:
     """Return the command that each strategy runs, or "" for a strategy that uses the lab's workers."""
-    from labkit.compare.preparation.planning import defaults_of
-
     strategies = settings.get("strategies") or defaults_of(args.scenario).strategies
     return [strategy.command or args.worker_command or "" for strategy in strategies]
 
 
 def warnings(args: argparse.Namespace, plan: ComparisonPlan) -> list[str]:
     """Return a sentence about each setting that won't take effect. Raise UsageError if the plan can't run."""
-    from labkit.compare.racing.worker_pool import check_kind, check_plan
-
     kind = "threads" if args.worker_command is None else "command"
     command = args.worker_command or ""
     check_kind(kind, command, plan.strategies)
@@ -63,11 +64,6 @@ def pace_notice(plan: ComparisonPlan) -> str:
 
 def race_settings(args: argparse.Namespace, settings: Mapping[str, Any], estimate: float) -> dict[str, Any]:
     """Return the arguments of ``compare`` for a race that is expected to take ``estimate`` seconds."""
-    from labkit.compare.preparation.planning import defaults_of
-    from labkit.tasks.patterns import pattern_of
-    from labkit.tasks.poisson_arrivals import POISSON
-    from labkit.tasks.reading.recorded import RecordedWorkload
-
     commands = commands_of(args, settings)
     if not any(commands):
         return dict(settings)

@@ -11,7 +11,13 @@ from labkit.base.words import called, listed
 from labkit.commands.compare.compare_output import say_wrapped
 from labkit.commands.compare.reading_options import parse_speeds, read_workload
 from labkit.errors import UsageError
+lazy from labkit.commands.compare.fault_option import parse_faults, parse_latency
+lazy from labkit.commands.compare.strategy_option import parse_strategies
 lazy from labkit.compare import Strategy
+lazy from labkit.compare.preparation.planning import DEFAULT_STRATEGIES
+lazy from labkit.compare.scenarios import scenario_of
+lazy from labkit.tasks.typed_costs import looks_like_costs
+lazy from labkit.tasks.typed_durations import parse_duration
 
 DEFAULT_WORKLOAD = "alternating"
 MAX_TITLE_LENGTH = 40  # characters
@@ -19,10 +25,6 @@ MAX_TITLE_LENGTH = 40  # characters
 
 def settings_of(args: argparse.Namespace) -> dict[str, Any]:
     """Return the options that were given, as arguments of ``compare``."""
-    from labkit.commands.compare.fault_option import parse_faults, parse_latency
-    from labkit.commands.compare.strategy_option import parse_strategies
-    from labkit.tasks.typed_durations import parse_duration
-
     strategies = parse_strategies(args.strategy) if args.strategy else None
     settings = {
         "scenario": args.scenario,
@@ -45,9 +47,6 @@ def settings_of(args: argparse.Namespace) -> dict[str, Any]:
 
 def _baseline(args: argparse.Namespace, strategies: Sequence[Strategy] | None) -> int | str:
     """Return ``--baseline`` as an argument of ``compare``, which counts from 0 and doesn't read strategy files."""
-    from labkit.compare.preparation.planning import DEFAULT_STRATEGIES
-    from labkit.compare.scenarios import scenario_of
-
     text: str = args.baseline
     if text in (args.strategy or ()):
         return args.strategy.index(text)
@@ -69,7 +68,6 @@ def _baseline(args: argparse.Namespace, strategies: Sequence[Strategy] | None) -
 def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
     """Return the workload and its title; nothing if the scenario's own tasks are used."""
     from labkit import tasks
-    from labkit.tasks.typed_costs import looks_like_costs
 
     text = args.workload
     if has_file(args):
@@ -114,7 +112,6 @@ def _is_file_name(text: str) -> bool:
 
 
 def _file_settings(args: argparse.Namespace) -> dict[str, Any]:
-    from labkit.compare.scenarios import scenario_of
     from labkit.tasks.reading.recorded import SECONDS_PER_DOT
 
     workload = read_workload(args.workload, args)

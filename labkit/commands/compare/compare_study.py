@@ -14,17 +14,20 @@ from labkit.commands.compare.compare_settings import has_file
 from labkit.commands.shared import arguments
 from labkit.commands.shared.invalid_arguments import blaming_arguments
 from labkit.errors import UsageError
+lazy from labkit.base.user_files import check_destination
 lazy from labkit.compare import Study
-lazy from labkit.compare.studies.design import Design
+lazy from labkit.compare.preparation.planning import TOO_LONG_FROM
+lazy from labkit.compare.studies import files
+lazy from labkit.compare.studies.design import Design, design_study
+lazy from labkit.compare.studies.running import racing_seconds
+lazy from labkit.compare.studies.study import racing_notice, run_with_progress
+lazy from labkit.results.curves import curves, tables
 
 RACE_OPTIONS = ("in_turn", "speed_up")
 
 
 def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     """Run the study, print its result, and save it if ``--save`` is given."""
-    from labkit.base.user_files import check_destination
-    from labkit.compare.studies import files
-    from labkit.compare.studies.study import run_with_progress
     from labkit.lab import Lab
 
     options = {name: settings[name] for name in RACE_OPTIONS if name in settings}
@@ -54,8 +57,6 @@ def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
 
 
 def _design(args: argparse.Namespace, settings: Mapping[str, Any]) -> Design:
-    from labkit.compare.studies.design import design_study
-
     for name in ("repeat", "baseline"):
         if name in settings:
             raise UsageError(f"--{name} can't be combined with --vary or --seeds.", do=f"Leave out --{name}.")
@@ -72,10 +73,6 @@ def _design(args: argparse.Namespace, settings: Mapping[str, Any]) -> Design:
 
 def _confirm_racing(args: argparse.Namespace, design: Design, options: Mapping[str, Any]) -> None:
     """Say how long it takes if every point has to be raced. Raise UsageError if the user doesn't want that."""
-    from labkit.compare.preparation.planning import TOO_LONG_FROM
-    from labkit.compare.studies.running import racing_seconds
-    from labkit.compare.studies.study import racing_notice
-
     if design.obstacle is None:
         return
     if args.simulate:
@@ -93,8 +90,6 @@ def _confirm_racing(args: argparse.Namespace, design: Design, options: Mapping[s
 
 
 def _print_study(study: Study, *, details: bool) -> None:
-    from labkit.results.curves import curves, tables
-
     width = shutil.get_terminal_size().columns
     say(f"\n{study.table(width)}")
     for quantity in (curves.AVERAGE_WAIT, curves.P95_WAIT, curves.AVERAGE_FINISH, curves.TOTAL_TIME):

@@ -11,7 +11,7 @@ from labkit.base.typed_commands import join_command
 from labkit.base.words import listed
 from labkit.commands.compare.reading_options import READING_OPTIONS
 from labkit.errors import UsageError
-lazy from labkit.compare import ComparisonPlan
+lazy from labkit.compare import ComparisonPlan, load_course
 lazy from labkit.compare.preparation.rough_plan import RoughPlan
 
 # The options that a simulation has in common with a race, by their names in the parsed arguments
@@ -74,8 +74,6 @@ def prefers_model(plan: ComparisonPlan | RoughPlan, args: argparse.Namespace, *,
 
 def estimate(plan: ComparisonPlan | RoughPlan, args: argparse.Namespace) -> str:
     """Return how long the race takes. For a command, suggest no speed-up, because it keeps its own pace."""
-    from labkit.compare import ComparisonPlan
-
     if isinstance(plan, ComparisonPlan) and _has_command(plan, args):
         return str(replace(plan, max_speed_up=plan.speed_up))
     return str(plan)
@@ -87,8 +85,6 @@ def _has_command(plan: ComparisonPlan | RoughPlan, args: argparse.Namespace) -> 
 
 def can_plan(args: argparse.Namespace) -> bool:
     """Return False if one of the strategies comes from a course, because ``plan`` doesn't load courses."""
-    from labkit.compare import load_course
-
     names = {text.partition(",")[0].strip() for text in args.strategy or ()}
     return names.isdisjoint(load_course().strategies)
 
@@ -114,8 +110,6 @@ def _obstacle(plan: ComparisonPlan | RoughPlan) -> str:
 def _advice(
     plan: ComparisonPlan | RoughPlan, args: argparse.Namespace, *, is_file: bool, can_simulate: bool
 ) -> str:
-    from labkit.compare import ComparisonPlan
-
     lines = []
     if can_simulate:
         simulate = _command("compare", *_options(args, SHARED_OPTIONS), "--simulate")

@@ -11,6 +11,7 @@ import sys
 from labkit.base.progress import say, waiting
 from labkit.commands.shared import arguments
 from labkit.setup import bootstrap, lesson_copies
+lazy from labkit.commands.shared import broker_use
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -21,8 +22,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Prepare everything that the lessons need, and print what to open."""
     arguments.ensure_environment(args)
-    from labkit.commands.shared import broker_use
-
     lesson_copies.Copies().refresh()
     broker = arguments.find_broker(yes=args.yes)
     broker_use.forget(broker)

@@ -16,6 +16,8 @@ from labkit.base.progress import say
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import lesson_folder, notebooks_in
 from labkit.setup.lesson_copies import MINE
+lazy from labkit.base.user_files import SaveError, save_files
+lazy from labkit.lesson.handout import speaker_notes
 
 HOME = bootstrap.STATE / "jupyter"
 # Settings and open tabs are kept apart, so that the usual JupyterLab doesn't start as slides afterward.
@@ -46,9 +48,6 @@ def options(page: str = "") -> list[str]:
 
     The notes start with the lesson on JupyterLab's first ``page``, and wrap around to the earlier lessons.
     """
-    from labkit.base.user_files import SaveError, save_files
-    from labkit.lesson.handout import speaker_notes
-
     for plugin, settings in PLUGIN_SETTINGS.items():
         path = HOME / SETTINGS / f"{plugin}.jupyterlab-settings"
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -26,8 +26,11 @@ from labkit.errors import SetupError, UsageError
 from labkit.setup import system_packages
 from labkit.setup.course_folder import NOTEBOOKS, lesson_folder
 from labkit.setup.lesson_copies import Copies, copies_folder
+lazy from labkit.base.user_files import check_destination, save_files
+lazy from labkit.lesson import handout
 lazy from labkit.lesson.handout import ExecutedNotebook
-lazy from labkit.lesson.handout.saved_work import SavedWork
+lazy from labkit.lesson.handout.saved_work import SavedWork, saved_work
+lazy from labkit.setup.kernel_leftovers import stopping_leftovers
 
 SECONDS_EACH = 45  # that a lesson takes on two cores
 PRINT_IT_YOURSELF = (
@@ -69,11 +72,6 @@ def run(args: argparse.Namespace) -> int:
     """Write the pages. Return 0 if every lesson ran to its end without a failure, else 1."""
     paths = [path for lesson in args.lessons or ["all"] for path in _files(lesson)]
     arguments.ensure_environment(args)
-    from labkit.base.user_files import check_destination, save_files
-    from labkit.lesson import handout
-    from labkit.lesson.handout.saved_work import saved_work
-    from labkit.setup.kernel_leftovers import stopping_leftovers
-
     start_command.inspect_course()
     args.to = args.to or copies_folder() / "report"
     index = args.to / "index.html"
@@ -132,8 +130,6 @@ def _say_summary(notebook: ExecutedNotebook, work: SavedWork | None) -> None:
 
 def _saved(path: Path) -> ExecutedNotebook | None:
     """Return the notebook if it's a copy with outputs. Raises UsageError for a file that is no notebook."""
-    from labkit.lesson import handout
-
     try:
         return None if path.parent == lesson_folder() else handout.saved_notebook(path)
     except (ValueError, AttributeError) as error:  # it is empty, or has the marks of a merge conflict

@@ -25,7 +25,7 @@ from labkit.setup.course_folder import current_course, supporting_files
 from labkit.setup.jupyter_settings import FIRST_PORT, lesson_page
 from labkit.setup.lesson_copies import Copies
 lazy from labkit.brokers import Broker
-lazy from labkit.teaching.classroom.voting.server import VotingServer
+lazy from labkit.teaching.classroom.voting.server import VotingServer, voting_server
 
 # Only the playground needs Voila's server extension, which takes a fifth of the server's start.
 WITHOUT_VOILA = "--ServerApp.jpserver_extensions=voila.server_extension=False"
@@ -87,7 +87,6 @@ def run(args: argparse.Namespace) -> int:
     if not args.vote:
         return serve(args, "JupyterLab", page, options)
     from labkit.teaching.classroom.tls_proxy import interfaces_for, own_address
-    from labkit.teaching.classroom.voting.server import voting_server
 
     host = LOOPBACK
     if address:

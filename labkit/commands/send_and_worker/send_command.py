@@ -8,10 +8,16 @@ import argparse
 import json
 from uuid import uuid4
 
+lazy import pika
+lazy from pika.exceptions import AMQPError, NackError, UnroutableError
+
 from labkit.base.progress import say
 from labkit.commands.shared import arguments
 from labkit.errors import BrokerError, QueueMissingError
 from labkit.setup import bootstrap
+lazy from labkit.brokers.connection import explain
+lazy from labkit.commands.send_and_worker import queue_declaration
+lazy from labkit.tasks.task import APP_ID
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -30,13 +36,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Publish persistent messages, each confirmed by the broker before it is reported as sent."""
     bootstrap.ensure_environment(args.argv)
-    import pika
-    from pika.exceptions import AMQPError, NackError, UnroutableError
 
     from labkit.brokers import connect
-    from labkit.brokers.connection import explain
-    from labkit.commands.send_and_worker import queue_declaration
-    from labkit.tasks.task import APP_ID
 
     broker = arguments.running_broker(args.url)
     parameters = broker.parameters("labkit send")

@@ -18,6 +18,7 @@ from dataclasses import Field
 from typing import Any
 
 lazy from pika.connection import Parameters
+lazy from pika.exceptions import AMQPError
 
 from labkit.base.location import SERVES
 from labkit.base.progress import say
@@ -25,9 +26,15 @@ from labkit.clients.worker_settings import option_name, options
 from labkit.commands.shared import arguments
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
+lazy from labkit.base import checks
 lazy from labkit.brokers import Broker
+lazy from labkit.brokers.connection import explain
+lazy from labkit.clients.cautious_worker import CautiousWorker
 lazy from labkit.clients.worker import Worker
 lazy from labkit.clients.worker_listener import Listener
+lazy from labkit.clients.worker_metrics import WorkerMetrics
+lazy from labkit.commands.send_and_worker import queue_declaration
+lazy from labkit.commands.send_and_worker.worker_lines import PrintedLines
 
 DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 POLL_INTERVAL = 0.05  # seconds between two checks that the worker still runs
@@ -85,15 +92,8 @@ def add_setting(parser: argparse.ArgumentParser, setting: Field[Any]) -> None:
 def run(args: argparse.Namespace) -> int:
     """Consume until Ctrl-C or a message that isn't a task; unfinished messages stay in the queue."""
     bootstrap.ensure_environment(args.argv)
-    from pika.exceptions import AMQPError
 
-    from labkit.base import checks
     from labkit.brokers import connect
-    from labkit.brokers.connection import explain
-    from labkit.clients.cautious_worker import CautiousWorker
-    from labkit.clients.worker_metrics import WorkerMetrics
-    from labkit.commands.send_and_worker import queue_declaration
-    from labkit.commands.send_and_worker.worker_lines import PrintedLines
 
     broker = arguments.running_broker(args.url)
     parameters = broker.parameters(args.name)
@@ -149,8 +149,6 @@ def _make_worker(
     listener: Listener,
 ) -> Worker:
     """Return the command's worker. Raises UsageError if RabbitMQ would delete the queue when that worker exits."""
-    from labkit.clients.cautious_worker import CautiousWorker
-    from labkit.clients.worker import Worker
     from labkit.commands.send_and_worker.queue_declaration import look_up
 
     settings = {setting.name: getattr(args, setting.name) for setting in options()}

@@ -14,7 +14,10 @@ from labkit.errors import BrokerDownError, BrokerNotInstalledError, BrokerTooOld
 from labkit.setup import bootstrap, conda_forge, consent, provide_rabbitmq
 from labkit.setup.docker_cli import engine_answers, has_image
 from labkit.tasks.typed_durations import parse_duration
+lazy from labkit import brokers
 lazy from labkit.brokers import Broker
+lazy from labkit.brokers.compose_broker import ComposeBroker
+lazy from labkit.commands.shared import broker_use
 
 QUEUE = "task_queue"  # as in RabbitMQ's tutorial two
 QUEUE_TYPES = ("classic", "quorum")
@@ -75,8 +78,6 @@ def find_broker(yes: bool = False, install: bool = True, url: str | None = None)
 
     With ``url`` it is the broker at that address, as with ``LABKIT_AMQP_URL``.
     """
-    from labkit import brokers
-
     if url:
         if os.environ.get("LABKIT_AMQP_URL", "") not in ("", url):  # these belong to that other broker
             os.environ.pop("LABKIT_MANAGEMENT_URL", None)
@@ -99,9 +100,6 @@ def _with_image(broker: Broker, yes: bool) -> Broker:
 
     Raises SetupError if a private node can't take the container's place.
     """
-    from labkit import brokers
-    from labkit.brokers.compose_broker import ComposeBroker
-
     if not isinstance(broker, ComposeBroker) or broker.in_use() or has_image(broker.image):
         return broker
     question = f"Download the Docker image {broker.image}? Docker keeps it outside the lab's folder."
@@ -125,8 +123,6 @@ def broker_meanwhile(yes: bool = False, install: bool = True, *, quiet: bool = F
 
     With ``quiet``, starting and stopping leave no lines behind unless something is unusual.
     """
-    from labkit.commands.shared import broker_use
-
     broker = find_broker(yes=yes, install=install)
     if not install:  # starting a container would download its image
         broker = _with_image(broker, yes)

@@ -41,10 +41,17 @@ from labkit.commands.shared.interrupts import deferred_interrupts
 from labkit.errors import LabError, PortTakenError, UsageError
 from labkit.setup import bootstrap
 from labkit.tasks.typed_durations import parse_duration
+lazy from labkit.base.words import plural, some
 lazy from labkit.brokers import Broker
+lazy from labkit.commands.tap.tap_files import check_path, save_recording, save_timeline
 lazy from labkit.commands.tap.tap_table import TapTable
+lazy from labkit.faults import find_fault
+lazy from labkit.lab.open_taps import port_taken
 lazy from labkit.ledger import Ledger
+lazy from labkit.management.topology import Topology
+lazy from labkit.results.one_run.run import Run, warning
 lazy from labkit.tap import Tap
+lazy from labkit.tap.fault_steps import FAULTS
 
 RUNS = "runs"  # the folder in .labkit/
 REFRESH_INTERVAL = 0.25  # seconds
@@ -74,12 +81,6 @@ def run(args: argparse.Namespace) -> int:
     """Watch until Ctrl-C, and save the run."""
     bootstrap.ensure_environment(args.argv)
     from labkit.brokers import connect
-    from labkit.commands.tap.tap_files import check_path
-    from labkit.commands.tap.tap_table import TapTable
-    from labkit.lab.open_taps import port_taken
-    from labkit.ledger import Ledger
-    from labkit.management.topology import Topology
-    from labkit.tap import Tap
 
     path = args.save or state_directory() / RUNS / f"tap-{datetime.now():%Y-%m-%d-%H%M%S}.jsonl"
     check_path(path)  # an error is better before a long run than after it
@@ -157,10 +158,6 @@ def _run_typed_commands(tap: Tap, lines: queue.SimpleQueue[str], table: TapTable
 
 def strike(tap: Tap, line: str) -> str:
     """Strike the fault in a line such as "delay 0.1 worker.py", and return what it struck; UsageError for others."""
-    from labkit.base.words import plural
-    from labkit.faults import find_fault
-    from labkit.tap.fault_steps import FAULTS
-
     fault, *words = line.split()
     if (kind := find_fault(fault)) is not None:
         fault = kind.name
@@ -190,10 +187,6 @@ def _fault_value(fault: str, word: str) -> float | None:
 
 def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str]) -> int:
     """Save the run, then draw its chart; return the exit status, which is 1 if anything is missing."""
-    from labkit.base.words import some
-    from labkit.commands.tap.tap_files import save_recording, save_timeline
-    from labkit.results.one_run.run import Run, warning
-
     if ledger.gaps and not len(ledger):
         say_if_possible(f" [!] No run was saved. {warning(ledger.counts())}")
         return 1

@@ -12,6 +12,7 @@ from labkit.base.progress import say_if_possible
 from labkit.base.user_files import SaveError, check_destination, is_stream, save_files
 from labkit.errors import UsageError
 from labkit.results.one_run.run import SAVED_RUN, Run
+lazy from labkit import charts
 
 RETRY_INTERVAL = 1.0  # seconds
 UNATTENDED_TIMEOUT = 30.0  # seconds to wait for disk space if no terminal is attached
@@ -59,8 +60,6 @@ def save_timeline(run: Run, path: Path) -> Path | None:
     """Add the timeline to the run that was saved to ``path``. Return its file, or None if ``path`` is a stream."""
     if is_stream(path):
         return None
-    from labkit import charts  # imports matplotlib
-
     picture = _picture(path)
     try:
         save_files(path, SAVED_RUN, path, {picture.name: charts.timeline(run).png()})

@@ -24,9 +24,16 @@ from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import current_course, notebooks_in
 from labkit.teaching.classroom.own_certificate import OwnCertificate, load_certificate
-lazy from labkit.teaching.classroom.hub import Hub
-lazy from labkit.teaching.classroom.roster import Roster
-lazy from labkit.teaching.classroom.sandbox import Sandbox
+lazy from labkit.brokers.certificates import fingerprint_of
+lazy from labkit.lesson.votes import CHECK
+lazy from labkit.teaching.classroom import accounts
+lazy from labkit.teaching.classroom.bytecode import compile_modules
+lazy from labkit.teaching.classroom.hub import SERVER_LOGS, Hub, free_ports, lock
+lazy from labkit.teaching.classroom.login_slips import address_on_slips, write_slips
+lazy from labkit.teaching.classroom.own_brokers import lessons_with_own_broker
+lazy from labkit.teaching.classroom.results import Results
+lazy from labkit.teaching.classroom.roster import CLASS, TEACHER, Roster
+lazy from labkit.teaching.classroom.sandbox import Sandbox, find_sandbox
 
 HOME = bootstrap.STATE / "class"
 FIRST_PORT = 8000
@@ -132,8 +139,6 @@ def run(args: argparse.Namespace) -> int:
     if args.port and not port_free(args.port):  # before the installation, which can take minutes
         raise PortTakenError(f"Port {args.port} is already in use.", do="Choose another port with --port.")
     bootstrap.ensure_environment(args.argv, also=[bootstrap.CLASS_REQUIREMENTS])
-    from labkit.teaching.classroom.hub import lock
-
     with lock(HOME):
         start_command.inspect_course()
         address_option.warn_if_unknown(address)
@@ -174,9 +179,6 @@ def _chosen_certificate(args: argparse.Namespace, address: str | None) -> OwnCer
 
 def _available_sandbox() -> Sandbox | None:
     """Return the sandbox for the class's servers, or say why there is none."""
-    from labkit.teaching.classroom.bytecode import compile_modules
-    from labkit.teaching.classroom.sandbox import find_sandbox
-
     try:
         sandbox = find_sandbox(HOME)
     except SetupError as error:
@@ -192,13 +194,7 @@ def _hold(
 ) -> None:
     """Start the broker, the hub and all servers, and run until Ctrl-C or SIGTERM."""
     from labkit import management
-    from labkit.lesson.votes import CHECK
-    from labkit.teaching.classroom import accounts
-    from labkit.teaching.classroom.hub import SERVER_LOGS, Hub, free_ports
     from labkit.teaching.classroom.listener import VoteListener
-    from labkit.teaching.classroom.own_brokers import lessons_with_own_broker
-    from labkit.teaching.classroom.results import Results
-    from labkit.teaching.classroom.roster import CLASS, TEACHER, Roster
 
     alone = " ".join(lessons_with_own_broker(waits_for_restarts=args.restarts == "wait"))
     roster = Roster(HOME)
@@ -259,8 +255,6 @@ def _hold(
 
 def _say_address(hub: Hub, certificate: OwnCertificate | None) -> None:
     """Print where the class is, and what learners need to know about its certificate."""
-    from labkit.brokers.certificates import fingerprint_of
-
     say(f"\nThe class is running at {hub.url}")
     if hub.fingerprint:
         say("Anyone on this network can open that address. Browsers will warn about its certificate,")
@@ -275,8 +269,6 @@ def _say_address(hub: Hub, certificate: OwnCertificate | None) -> None:
 
 def _hand_out_codes(roster: Roster, hub: Hub) -> None:
     """Print the codes and write the slips. If the previous slips have another address, say so first."""
-    from labkit.teaching.classroom.login_slips import address_on_slips, write_slips
-
     say("\nThese codes are passwords, so don't project this terminal:")
     for member in roster:
         say(f"  {member.name:<12} {member.code}")
@@ -293,9 +285,6 @@ def _hand_out_codes(roster: Roster, hub: Hub) -> None:
 def _export(args: argparse.Namespace) -> int:
     """Write the results of the exercises to the file ``args.export``; the class may be open meanwhile."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.teaching.classroom.results import Results
-    from labkit.teaching.classroom.roster import Roster
-
     existed = args.export.exists()
     for note in Results(Roster(HOME)).export(args.export):
         say(f"  {note}")

@@ -22,7 +22,10 @@ from labkit.commands.shared import arguments
 from labkit.errors import LabError
 from labkit.setup import course_folder
 from labkit.setup.lesson_copies import Copies
-lazy from labkit.teaching.course.review import CellFinding
+lazy from labkit.compare.course_file import load_course
+lazy from labkit.teaching.course.new_course import create_course, is_unused
+lazy from labkit.teaching.course.originals import make_original
+lazy from labkit.teaching.course.review import CellFinding, findings_in, write_trial
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -42,8 +45,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Create, open or check the course. Return 1 if a student would trip over something."""
     arguments.ensure_environment(args)
-    from labkit.teaching.course.new_course import create_course, is_unused
-
     is_new = is_unused(args.folder)
     if is_new:
         create_course(args.folder)
@@ -69,9 +70,6 @@ def _edit(args: argparse.Namespace) -> int:
 
 def _make_originals(folder: Path) -> dict[str, LabError]:
     """Update every notebook's metadata, and load ``course.py``. Return the errors by the name of the file."""
-    from labkit.compare.course_file import load_course
-    from labkit.teaching.course.originals import make_original
-
     failures = {}
     for path in course_folder.notebooks_in(folder):
         try:
@@ -87,8 +85,6 @@ def _make_originals(folder: Path) -> dict[str, LabError]:
 
 def _check(args: argparse.Namespace, failures: dict[str, LabError]) -> int:
     """Report the files that can't be used, or else run the lessons."""
-    from labkit.compare.course_file import load_course
-
     names = [name for lesson in args.lessons or ["all"] for name in Copies().file_names(lesson)]
     for name, error in failures.items():
         say(f"✘ {name}\n    {error.what}\n      → {error.do}")
@@ -133,7 +129,6 @@ def _summarize(findings: list[tuple[str, CellFinding]], folder: Path) -> int:
 def _run_lessons(paths: list[Path], *, yes: bool) -> list[tuple[str, CellFinding]]:
     """Run these notebooks on temporary brokers, print the findings, and return each with its file's name."""
     from labkit.lesson.handout import run_notebooks
-    from labkit.teaching.course.review import findings_in, write_trial
 
     all_findings = []
     with (

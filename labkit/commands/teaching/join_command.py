@@ -14,6 +14,7 @@ from labkit.base.streams import ask
 from labkit.commands.lessons import start_command as start
 from labkit.errors import SetupError
 from labkit.setup import bootstrap
+lazy from labkit.teaching.classroom import join_class
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -33,8 +34,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Compare the fingerprint, and start JupyterLab as ``labkit start`` does, with the class's broker."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.teaching.classroom import join_class
-
     found = join_class.fingerprint(args.address)
     wanted = args.fingerprint
     if wanted is None:

@@ -16,6 +16,8 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
+lazy import nbformat
+
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
 from labkit.base.paths import INSTALLED
 from labkit.base.progress import say
@@ -26,6 +28,12 @@ from labkit.errors import LabError, SetupError, UsageError
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import current_course, lesson_folder
 from labkit.setup.lesson_copies import Copies
+lazy from labkit.brokers.private_broker import PrivateBroker
+lazy from labkit.teaching import site
+lazy from labkit.teaching.site import playground
+lazy from labkit.teaching.site.opening_recorder import find_opening, record_opening
+lazy from labkit.teaching.site.playground import site_scenarios
+lazy from labkit.teaching.site.site_files import check_folder
 
 MEASURES = "12_"  # the lesson that compares threads with processes, and needs all cores for that
 SECONDS_EACH = 45  # that a lesson takes
@@ -96,10 +104,6 @@ def run(args: argparse.Namespace) -> int:
     also = [bootstrap.SITE_REQUIREMENTS]
     bootstrap.ensure_environment(args.argv, also=also, beside=lambda: arguments.install_rabbitmq(args.yes))
 
-    from labkit.teaching import site
-    from labkit.teaching.site.playground import site_scenarios
-    from labkit.teaching.site.site_files import check_folder
-
     scenarios = site_scenarios()
     check_folder(target)
     executed = _cache()
@@ -145,8 +149,6 @@ def _run_and_retry(names: Sequence[str], homes: Sequence[Path | None]) -> int:
 
 def _record_openings(lessons: Sequence[str], home: Path | None) -> int:
     """Record the run at the top of each lesson's page, using the broker in ``home``. Return how many failed."""
-    from labkit.teaching.site.opening_recorder import find_opening, record_opening
-
     lessons = [lesson for lesson in lessons if find_opening(lesson)]
     if lessons:
         say(f"Recording {plural(len(lessons), 'opening animation')}.")
@@ -162,9 +164,7 @@ def _record_openings(lessons: Sequence[str], home: Path | None) -> int:
 
 def _record_scenarios(recordings: Path, home: Path | None) -> int:
     """Replace the Playground page's recordings, using the broker in ``home``. Return how many scenarios failed."""
-    from labkit.brokers.private_broker import PrivateBroker
     from labkit.lab import Lab
-    from labkit.teaching.site import playground
 
     scenarios = playground.site_scenarios()
     minutes = max(1, round(len(scenarios) * SECONDS_PER_SCENARIO / 60))
@@ -186,9 +186,6 @@ def _record_scenarios(recordings: Path, home: Path | None) -> int:
 
 def _runnable(name: str) -> Path:
     """Return the notebook to run: the lesson itself, or for an interactive notebook, a copy with an example."""
-    import nbformat
-
-    from labkit.teaching import site
 
     if name[0].isdigit():
         return lesson_folder() / name
@@ -200,7 +197,6 @@ def _runnable(name: str) -> Path:
 
 def _run_lessons(paths: Sequence[Path], homes: Sequence[Path | None]) -> list[Path]:
     """Run the lessons, keep them with their outputs, and return those that failed."""
-    import nbformat
 
     from labkit.lesson.handout import run_notebooks
 

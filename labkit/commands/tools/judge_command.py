@@ -18,7 +18,9 @@ from labkit.base.progress import say
 from labkit.commands.shared import arguments
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
-lazy from labkit.judge import Judgement
+lazy from labkit.base.user_files import check_destination, is_stream, save_files
+lazy from labkit.judge import Judgement, Verdict
+lazy from labkit.tools.judge.judge import checked_command, judge
 
 # The names in labkit.judge.TRIALS, which cannot be imported before its packages are installed.
 TRIALS = (
@@ -149,9 +151,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _judge(args: argparse.Namespace) -> Judgement:
-    from labkit.base.user_files import check_destination, is_stream
-    from labkit.tools.judge.judge import checked_command, judge
-
     # A misspelled program is refused before RabbitMQ is downloaded and started.
     checked_command(args.program, args.arguments, dict(args.env))
     if args.junit and args.junit == args.json and not is_stream(args.json):
@@ -187,8 +186,6 @@ def _judge(args: argparse.Namespace) -> Judgement:
 
 
 def _save_reports(judgement: Judgement, args: argparse.Namespace) -> None:
-    from labkit.base.user_files import save_files
-
     if args.junit:
         save_files(args.junit, JUNIT_REPORT, judgement.as_junit())
     if args.json:
@@ -197,8 +194,6 @@ def _save_reports(judgement: Judgement, args: argparse.Namespace) -> None:
 
 def status(found: Judgement) -> int:
     """Return the exit status for these findings."""
-    from labkit.judge import Verdict
-
     if found.passed:
         return PASSED
     return LOSES_TASKS if Verdict.FAILED in found.verdicts else NOT_SHOWN if found.consumed else COULD_NOT_RUN

@@ -13,6 +13,9 @@ from labkit.commands.shared.interrupts import deferred_interrupts
 from labkit.commands.shared.invalid_arguments import blaming_arguments
 from labkit.errors import ManagementError
 from labkit.setup import bootstrap
+lazy from labkit.base.words import listed
+lazy from labkit.tools.diagnosis.output import report_files
+lazy from labkit.tools.diagnosis.output.screen import LoadsScreen
 lazy from labkit.tools.diagnosis.output.watch_folder import WatchFolder
 lazy from labkit.tools.diagnosis.sampler import QueueSampler
 
@@ -46,10 +49,6 @@ def run(args: argparse.Namespace) -> int:
     """Watch until the time is up or the user presses Ctrl-C. Only with --strict do the findings affect the status."""
     bootstrap.ensure_environment(args.argv)
     from labkit.tools.diagnosis.api_readers.address import management_api
-    from labkit.tools.diagnosis.output import report_files
-    from labkit.tools.diagnosis.output.screen import LoadsScreen
-    from labkit.tools.diagnosis.output.watch_folder import WatchFolder
-    from labkit.tools.diagnosis.sampler import QueueSampler
 
     with blaming_arguments():
         api = management_api(args.url, args.vhost)
@@ -93,9 +92,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _save(sampler: QueueSampler, folder: WatchFolder, *, is_quiet: bool) -> None:
-    from labkit.base.words import listed
-    from labkit.tools.diagnosis.output import report_files
-
     paths = folder.save(sampler)
     if paths and not is_quiet:
         remark = "" if report_files.can_draw() else f" {report_files.NO_CHARTS}"

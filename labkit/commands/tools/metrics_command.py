@@ -9,6 +9,7 @@ import argparse
 
 from labkit.commands.shared import arguments
 from labkit.setup import bootstrap
+lazy from labkit.tools.diagnosis import metrics
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -29,8 +30,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print the state; return 1 if an alert would be raised, else 0. The findings don't affect the status."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.tools.diagnosis import metrics
-
     broker = arguments.running_broker(args.url)
     broker.locate_management()
     return 1 if metrics.report(broker, has_url=bool(args.url), queue=args.queue, seconds=args.seconds) else 0

@@ -35,9 +35,16 @@ from labkit.commands.compare.reading_options import (
 from labkit.commands.shared import arguments
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
+lazy from labkit.commands.compare.strategy_option import parse_strategies
+lazy from labkit.commands.tools.plan_files import check_folder, save_plan
+lazy from labkit.commands.tools.plan_notebook import notebook_text
 lazy from labkit.compare import Strategy
-lazy from labkit.plan import Plan, StrategyPlan
+lazy from labkit.compare.model.refusals import MAX_WORKERS
+lazy from labkit.plan import Plan, StrategyPlan, check
 lazy from labkit.tasks.reading.recorded import RecordedWorkload
+lazy from labkit.tools.plan import advice, report, strategy_tables
+lazy from labkit.tools.plan.strategy_plan import ALL
+lazy from labkit.tools.plan.summary import summary
 
 SCREEN_LINES = 40  # that the output takes without --details, unless there are many warnings
 CHECK_LINES = 11  # for the check on the broker, including the broker's start and stop
@@ -97,11 +104,6 @@ def run(args: argparse.Namespace) -> int:
     """Read the file, print the plan, and check it on the broker."""
     with contextlib.redirect_stdout(sys.stderr if args.json else sys.stdout):  # it says what it installs
         bootstrap.ensure_environment(args.argv)
-    from labkit.commands.tools.plan_files import check_folder, save_plan
-    from labkit.commands.tools.plan_notebook import notebook_text
-    from labkit.plan import Plan
-    from labkit.tools.plan.summary import summary
-
     say = (lambda text: print(text, file=sys.stderr)) if args.json else bootstrap.say
     strategies = _strategies(args.strategy or ())
     if args.save:
@@ -133,9 +135,6 @@ def run(args: argparse.Namespace) -> int:
 
 def _strategies(texts: Sequence[str]) -> list[Strategy | str]:
     """Parse the values of ``--strategy``, and keep "all" for ``plan`` to expand."""
-    from labkit.commands.compare.strategy_option import parse_strategies
-    from labkit.tools.plan.strategy_plan import ALL
-
     named = parse_strategies(text for text in texts if text != ALL)
     return [*named, ALL] if ALL in texts else [*named]
 
@@ -159,9 +158,6 @@ def _simulate(
 
 def _print_json(result: Plan | StrategyPlan, say: Callable[[str], object]) -> None:
     """Print the rows, and ``say`` what they leave out."""
-    from labkit.plan import Plan
-    from labkit.tools.plan import advice, report, strategy_tables
-
     if isinstance(result, Plan):
         remarks = [caveat.text("command line") for caveat in result.workload.caveats]
         rows: Sequence[object] = report.rows(result)
@@ -176,7 +172,6 @@ def _print_json(result: Plan | StrategyPlan, say: Callable[[str], object]) -> No
 def _check_on_broker(result: Plan | StrategyPlan, *, details: bool) -> None:
     """Print the waiting times of the model beside those on the broker, or why there is no check."""
     from labkit.lab import Lab
-    from labkit.plan import Plan, check
 
     say_wrapped("Checking on your broker, which can take a minute, or more on a busy computer…")
     try:
@@ -198,8 +193,6 @@ def _check_on_broker(result: Plan | StrategyPlan, *, details: bool) -> None:
 
 def _notebook_settings(result: Plan | StrategyPlan, args: argparse.Namespace) -> dict[str, Any]:
     """Return the arguments with which ``plan`` gives this result again."""
-    from labkit.plan import Plan
-
     if isinstance(result, Plan):
         return {
             "workers": result.numbers,
@@ -219,8 +212,6 @@ def _notebook_settings(result: Plan | StrategyPlan, args: argparse.Namespace) ->
 
 def _numbers(text: str | None) -> list[int] | None:
     """Parse "2,4,8" or "2-10"; ``plan`` refuses numbers that are too large."""
-    from labkit.compare.model.refusals import MAX_WORKERS
-
     if text is None:
         return None
     try:

@@ -7,6 +7,7 @@ from labkit.base.file_owners import FileKind, has_signature, saved_with
 from labkit.base.user_files import Content, check_destination, save_files
 from labkit.plan import Plan, StrategyPlan
 from labkit.tools.plan import report, strategy_tables
+lazy from labkit import charts
 
 TABLE_FILE = "plan.csv"
 CHART_FILE = "plan.png"
@@ -39,8 +40,6 @@ def check_folder(folder: Path, *, has_strategies: bool) -> None:
 
 def save_plan(result: Plan | StrategyPlan, notebook: str, folder: Path) -> list[Path]:
     """Write the tables, the chart and the notebook that reproduces them, and return their paths."""
-    from labkit import charts  # imports matplotlib, which checking the folder doesn't need
-
     contents: dict[str, Content] = {CHART_FILE: charts.to_bytes(charts.plan(result)), NOTEBOOK_FILE: notebook}
     if isinstance(result, StrategyPlan):
         table = strategy_tables.table_text(strategy_tables.rows(result))

@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any
 
+lazy import joblib
+
 from labkit.base.log import logger
 
 ALL_CORES = -1
@@ -22,8 +24,6 @@ def usable_cores() -> int:
     """Return how many processes can run side by side. That's 1 in the small package, which has no joblib."""
     if importlib.util.find_spec("joblib") is None:
         return 1
-    import joblib
-
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # joblib warns if this process isn't allowed to start others
         return int(joblib.effective_n_jobs(ALL_CORES))
@@ -38,8 +38,6 @@ def in_processes[Outcome](
     The results end early if a job can't be sent to another process or if a process dies, so the caller has to do any
     remaining jobs. Leaving the block cancels the jobs that aren't finished.
     """
-    import joblib
-
     calls = (joblib.delayed(function)(*arguments) for arguments in jobs)
     try:
         with _interrupts_ignored():

@@ -29,7 +29,8 @@ from labkit.ledger.roster import free_names
 from labkit.tasks import Task
 from labkit.tasks.patterns import pattern_of
 from labkit.tasks.poisson_arrivals import POISSON, draw
-lazy from labkit.results.one_run.simulated import Replayed
+lazy from labkit.results.one_run.simulated import Replayed, SimulatedWorkload
+lazy from labkit.tasks.reading.recorded import RecordedWorkload
 
 ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
 TOO_LONG_FROM = 600.0  # seconds: for a comparison that takes longer, the model is offered instead
@@ -211,8 +212,6 @@ def plan_comparison(
     # These load NumPy, which every Lab and the judge would otherwise wait for.
     from labkit.compare.model.dispatch import OVERHEAD
     from labkit.compare.model.replay import replay
-    from labkit.results.one_run.simulated import SimulatedWorkload
-    from labkit.tasks.reading.recorded import RecordedWorkload
 
     base = defaults_of(scenario)
     chosen = checked_strategies(base.strategies if strategies is None else strategies)

@@ -24,6 +24,7 @@ from labkit.results.comparisons.comparison import WIDTH
 from labkit.results.curves import tables, text
 from labkit.results.curves.curves import Curves
 from labkit.tasks import Task
+lazy from labkit import charts
 lazy from labkit.charts import Chart
 
 Reporter = Callable[
@@ -92,8 +93,6 @@ class Study(Curves):
 
     def chart(self) -> Chart:
         """Draw the curves. This is the same as ``charts.curves``."""
-        from labkit import charts  # imports matplotlib, which most callers don't need
-
         return charts.curves(self)
 
     def save(self, directory: str | Path) -> list[Path]:
@@ -105,8 +104,6 @@ class Study(Curves):
         ``_low`` and ``_high``, with times in the workload's own seconds. ``winner`` and ``settles`` are 1 or 0, but
         ``settles`` is empty if some tasks weren't done.
         """
-        from labkit import charts
-
         folder = Path(directory)
         chart = self.chart()
         pictures = {name: charts.to_bytes(chart, name.rpartition(".")[2]) for name in files.CHART_FILES}

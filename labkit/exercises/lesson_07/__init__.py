@@ -8,6 +8,7 @@ from queue import Empty, SimpleQueue
 from typing import Any
 
 import pika
+lazy import ipywidgets
 
 from labkit import tasks
 from labkit.base.log import ignoring
@@ -211,8 +212,6 @@ def alarm_button(lab: Lab, publish: Callable[[], object], queue: str) -> None:
         text = "The lab doesn't own this broker, so it won't raise an alarm that would block every producer."
 
     def widgets() -> list[Any]:
-        import ipywidgets
-
         button = ipywidgets.Button(
             description="Raise the alarm", disabled=not can_alarm(lab.broker), layout={"margin": ".3em 1em"}
         )

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labkit.results.one_run.run import Run
+lazy from labkit import charts
 
 FOLDER = Path(__file__).parents[1]  # has a folder for each lesson
 
@@ -21,8 +22,6 @@ def picture(name: str, chart: str = "timeline") -> Callable[[], object]:
     """
 
     def draw() -> object:
-        from labkit import charts
-
         return getattr(charts, chart)(recorded(name)).titled("What happened here?")
 
     return draw

@@ -27,6 +27,9 @@ from labkit.base.log import ignoring
 from labkit.base.notebook_server import FORWARDED
 from labkit.errors import ManagementError
 lazy from labkit.brokers import Broker
+lazy from labkit.brokers.compose_broker import ComposeBroker
+lazy from labkit.brokers.private_broker import PrivateBroker
+lazy from labkit.brokers.remote_broker import RemoteBroker
 
 PATH = "labkit/management/"  # followed by host and port of the broker's own page
 ANSWER_TIMEOUT = 20.0  # seconds
@@ -182,16 +185,11 @@ async def _forward(handler: web.RequestHandler, target: str, *, with_credentials
 @functools.lru_cache(maxsize=1)
 def _shared_broker(settings: tuple[str | None, ...]) -> Broker:
     """Return the same broker while its ``settings`` stay the same, so that its API is only looked for once."""
-    from labkit.brokers.remote_broker import RemoteBroker
-
     return RemoteBroker.from_environment()
 
 
 def _find_page(address: str) -> tuple[str, tuple[str, str]]:
     """Return the URL of the management page at ``address``, with user and password. Raises HTTPError for any other."""
-    from labkit.brokers.compose_broker import ComposeBroker  # takes a while to import
-    from labkit.brokers.private_broker import PrivateBroker
-
     ours = [kind(cluster=cluster) for kind in (PrivateBroker, ComposeBroker) for cluster in (False, True)]
     settings = (os.environ.get("LABKIT_AMQP_URL"), os.environ.get("LABKIT_MANAGEMENT_URL"))
     shared = [_shared_broker(settings)] if settings[0] else []

@@ -12,7 +12,8 @@ from jupyter_server.base.handlers import JupyterHandler
 from jupyter_server.serverapp import ServerApp
 from tornado import web
 
-lazy from labkit.teaching.classroom.dashboard import Dashboard
+lazy from labkit.teaching.classroom.dashboard import Dashboard, Invitation
+lazy from labkit.teaching.classroom.dashboard_markup import ANSWERS_STYLE
 
 PATH = "labkit/class"
 # Environment variables that only the teacher's server has.
@@ -32,7 +33,6 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
         return
     # These imports would slow down the start of every other server.
     from labkit.lesson import votes
-    from labkit.teaching.classroom.dashboard import Dashboard, Invitation
 
     invitation = Invitation(os.environ[ADDRESS], os.environ.get(FINGERPRINT, ""))
     dashboard = Dashboard(
@@ -56,8 +56,6 @@ class Page(JupyterHandler):
 
     @web.authenticated
     def get(self) -> None:
-        from labkit.teaching.classroom.dashboard_markup import ANSWERS_STYLE
-
         page = Path(__file__).with_suffix(".html").read_text(encoding="utf-8")
         page = page.replace("/* answers.css */", ANSWERS_STYLE + address_style(os.environ[ADDRESS]))
         self.set_header("Cache-Control", "no-store")  # the page contains the token
