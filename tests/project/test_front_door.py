@@ -51,7 +51,7 @@ def public_callables():
 def test_every_public_signature_can_be_shown():
     """help() and Jupyter evaluate annotations, which fails for a name that only a type checker imports."""
     callables = set(public_callables())
-    assert {labkit.Lab, labkit.Lab.workers, labkit.compare.ComparisonPlan} <= callables
+    assert {labkit.Lab, labkit.Lab.workers, labkit.clients.WorkerSettings} <= callables
     for function in callables:
         inspect.get_annotations(function)
 
