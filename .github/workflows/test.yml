@@ -34,7 +34,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # the tests run notebooks of released versions, from the history
+          fetch-depth: 0 # some tests use the latest release, from the history
       - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
