@@ -35,6 +35,7 @@ from labkit.errors import (
 )
 from labkit.lab.lab import Lab
 from labkit.ledger import Ledger
+from labkit.results.one_run.survival_result import OUTCOMES as OUTCOMES
 from labkit.results.one_run.survival_result import Cell, SurvivalMatrix, SurvivalResult
 
 __all__ = [

@@ -12,6 +12,7 @@ from labkit.ledger.task_states import DISCONNECTS
 from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.ending import Place
 from labkit.results.one_run.run import Run, warning
+from labkit.results.one_run.task_history import Entry as Entry
 from labkit.results.one_run.task_history import TaskHistory, task_history
 from labkit.results.run_facts.facts import RunFacts
 from labkit.results.table_text import html_table
