@@ -7,8 +7,6 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-lazy from labkit.setup import venv_files
-
 
 class EditableHook(BuildHookInterface[Any]):
     """Adds ``checkout_import`` to an editable installation."""
@@ -17,6 +15,8 @@ class EditableHook(BuildHookInterface[Any]):
         if version != "editable":
             return
         sys.path.insert(0, self.root)
+        from labkit.setup import venv_files
+
         self._folder = tempfile.TemporaryDirectory()  # deleted when the build exits
         module = Path(self._folder.name, venv_files.IMPORT_FILE)
         module.write_bytes(venv_files.import_code(Path(self.root)))
