@@ -60,7 +60,7 @@ def code_of_the_manual() -> str:
     """Return the code in the README, the users' manual and the notebooks, including what their prose quotes."""
     pages = [page for page in (ROOT / "docs").rglob("*.md") if page.stem not in FOR_CONTRIBUTORS]
     prose = [page.read_text(encoding="utf-8") for page in (ROOT / "README.md", *pages)]
-    code = []
+    code: list[str] = []
     for notebook in (ROOT / "notebooks").glob("*.ipynb"):
         for cell in json.loads(notebook.read_bytes())["cells"]:
             texts = code if cell["cell_type"] == "code" else prose
