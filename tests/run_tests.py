@@ -38,7 +38,7 @@ class Reserve(NamedTuple):
     max_demand: int
 
 
-REAL_TIME = Reserve(processes=3, max_demand=70)
+REAL_TIME = Reserve(processes=3, max_demand=80)
 OTHERS = Reserve(processes=1, max_demand=120)  # with less than 100%, the processors would often be idle
 
 

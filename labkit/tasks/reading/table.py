@@ -266,7 +266,8 @@ def _from_sheet(path: Path, name: str | None) -> Table:
     if name not in (None, *names):
         raise UsageError(f"{path.name} has no sheet named {name!r}.", do=f"Use one of {', '.join(names)}.")
     sheet = max(
-        (book.get_sheet_by_name(each) for each in names if name in (None, each)), key=lambda one: one.height
+        (book.get_sheet_by_name(each, load_merged_cells=False) for each in names if name in (None, each)),
+        key=lambda one: one.height,
     )
     first, titles = find_header(list(itertools.islice(sheet.iter_rows(), SAMPLE_ROWS)))
 

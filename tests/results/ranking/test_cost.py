@@ -133,8 +133,9 @@ def test_the_verdict_has_both_numbers_exactly_if_the_loser_is_cheaper(seconds, f
     assert [name for name, _ in sentences] == (["ab"[cheap]] if is_trade else [])
     for _, sentence in sentences:
         assert re.search(rf"used {min(bills):.0f} worker-seconds.*, versus {max(bills):.0f} ", sentence)
-        for result in comparison:
-            assert result.facts.time_text(result.makespan) in comparison.text
+        if times[0] != times[1]:  # otherwise the waits decide, and the verdict quotes those
+            for result in comparison:
+                assert result.facts.time_text(result.makespan) in comparison.text
 
 
 def test_scale_downs_leave_the_runs_comparable():

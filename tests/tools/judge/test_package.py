@@ -8,7 +8,7 @@ import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-JUDGES = "pika requests psutil urllib3 filelock prometheus_client"  # what the judge may import
+JUDGES = "pika requests psutil urllib3 filelock prometheus_client chardet"  # what the judge may import
 CODE = f"""
 import sys
 allowed = {{*"{JUDGES} certifi charset_normalizer idna".split()}}
@@ -16,6 +16,7 @@ allowed.update(sys.modules)  # what the environment loads when Python starts
 import labkit.judge, labkit.commands.tools.judge_command
 found = {{name.partition(".")[0] for name, module in sys.modules.items()
          if "site-packages" in (getattr(module, "__file__", None) or "")}}
+found = {{name for name in found if not name.endswith("__mypyc")}}  # chardet's compiled part
 assert found <= allowed, found - allowed
 """
 TESTS = """
