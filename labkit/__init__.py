@@ -39,8 +39,8 @@ __lazy_modules__ = [
     "labkit.tools.diagnosis.symptoms.findings",
 ]
 
-import labkit.compare as compare  # noqa: F401
-import labkit.tap as tap  # noqa: F401
+import labkit.compare as compare
+import labkit.tap as tap
 from labkit.compare import Strategy
 from labkit.lab import Lab
 from labkit.lab import survival as survival
@@ -52,4 +52,4 @@ from labkit.tools.diagnosis.queue_watch import QueueWatch
 from labkit.tools.diagnosis.symptoms.findings import QueueFinding
 
 __version__ = "0.10.0"
-__all__ = ["Lab", "QueueFinding", "QueueWatch", "Run", "Strategy", "Task", "watch_queue"]
+__all__ = ["Lab", "QueueFinding", "QueueWatch", "Run", "Strategy", "Task", "compare", "tap", "watch_queue"]
