@@ -8,6 +8,7 @@ from typing import Any
 
 from labkit.base.notebook_server import missing_widgets
 from labkit.base.symbols import printable
+lazy from labkit.base.lost_interrupts import keep_interrupts
 
 STOPPED = "Stopped. You can run this cell again, or move on."
 FOR_READERS_VARIABLE = "LABKIT_FILMS"
@@ -113,6 +114,7 @@ def when_interrupted(callback: Callable[[], None]) -> Callable[[], None]:
             if interrupted(result.error_in_exec):
                 callback()
 
+        keep_interrupts()
         edit_tracebacks(lambda error, lines: [STOPPED] if interrupted(error) else lines)
         get_ipython().events.register("post_run_cell", after)
     return callback

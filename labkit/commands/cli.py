@@ -16,6 +16,7 @@ from types import ModuleType
 
 from labkit import __version__
 from labkit.base.log import ignoring
+from labkit.base.lost_interrupts import keep_interrupts
 from labkit.base.paths import INSTALLED
 from labkit.base.streams import prepare_output
 from labkit.base.typed_commands import as_typed
@@ -93,6 +94,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         number = getattr(signal, name, None)
         if number and signal.getsignal(number) is signal.SIG_DFL:  # under nohup SIGHUP stays ignored
             signal.signal(number, _interrupt)
+    keep_interrupts()
     _make_absolute("LABKIT_HOME", "LABKIT_RABBITMQ_HOME", course_folder.COURSE_VARIABLE)
     prepare_output()
     try:

@@ -92,6 +92,12 @@ MOMENTS = {
         "lab.workers(2, queue); lab.publish(queue, slow(), wait=False)\ntime.sleep(60)",
         WORKING,
     ),
+    "a finalizer": (
+        "import weakref; lab.workers(2, queue); lab.publish(queue, slow(), wait=False)\n"
+        "weakref.finalize(set(), lambda: calls.append(1) or time.sleep(60))\n"
+        "lab.wait(lambda: False, 'what never comes')",
+        f"calls and {WORKING}",
+    ),
     "a channel that opens": (
         "import pika.adapters.blocking_connection as opening; real = opening.BlockingChannel\n"
         "lab.workers(2, queue); lab.publish(queue, slow(), wait=False)\n"
@@ -138,7 +144,7 @@ def test_after_an_interrupt_the_next_experiment_starts_clean(doing, kernel, brok
     assert interrupt(kernel, cell, moment, tmp_path / "now"), (
         f"it was over before: {[o.get('evalue') for o in cell.outputs]}"
     )
-    assert cell.outputs[-1].traceback == [STOPPED]
+    assert cell.outputs[-1].traceback == [STOPPED], cell.outputs
     run(kernel, nbformat.v4.new_code_cell(NEXT))
 
 

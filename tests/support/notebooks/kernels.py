@@ -119,9 +119,6 @@ def interrupt(client, cell, moment, sign, code=None):
     ``sign`` is the path of a file that the kernel makes then. Returns whether it struck: a cell may be faster. The cell
     then ends with an error, which need not be a KeyboardInterrupt: the lab may have been cut off in a call of pika.
 
-    Python only prints a KeyboardInterrupt that it raises while it deletes an object, and the cell goes on. Like a
-    person, this presses the button again then.
-
     A lesson sees a new, unsaved cell. With ``code``, it sees its own unchanged cell, while the kernel runs that code.
     """
     source = WATCHED_CELL.format(moment=moment, sign=str(sign), source=code or cell.source)
@@ -134,15 +131,9 @@ def interrupt(client, cell, moment, sign, code=None):
 
     def press():
         until(lambda: sign.exists() or over.is_set(), "the moment to interrupt, or the end of the cell")
-        while not over.is_set():
+        if not over.is_set():
             pressed.set()
-            before = ignored_interrupts(watched)
             run_sync(client.km.interrupt_kernel)()
-            until(
-                lambda before=before: over.is_set() or ignored_interrupts(watched) > before,
-                "the end of the cell",
-                CELL_TIMEOUT,
-            )
 
     presses = threading.Thread(target=press)
     presses.start()
@@ -156,12 +147,6 @@ def interrupt(client, cell, moment, sign, code=None):
         run_silently(client, "get_ipython().input_transformers_post.pop()")
     cell.outputs = watched.outputs
     return pressed.is_set() and any(output.output_type == "error" for output in watched.outputs)
-
-
-def ignored_interrupts(cell):
-    """Return how often Python printed a KeyboardInterrupt in a running cell instead of ending it."""
-    printed = "".join(output.text for output in cell.outputs if output.get("name") == "stderr")
-    return printed.count("\nKeyboardInterrupt") if "Exception ignored" in printed else 0
 
 
 def run(client, cell):
