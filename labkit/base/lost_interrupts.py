@@ -1,4 +1,4 @@
-"""Make the first press of Ctrl-C or the stop button count, wherever it lands.
+"""Keep Python from dropping a press of Ctrl-C or the stop button.
 
 If an interrupt arrives while Python runs a ``__del__`` method or a weak reference's callback, Python prints "Exception
 ignored" and carries on. Every import, and every thread that ends, runs such a callback.
@@ -8,9 +8,6 @@ import functools
 import sys
 from types import FrameType
 
-# Where a signal can raise an exception, too. Just before a call into C, it could skip the release of a lock.
-SAFE_EVENTS = ("call", "c_return")
-
 
 @functools.cache
 def keep_interrupts() -> None:
@@ -18,18 +15,23 @@ def keep_interrupts() -> None:
     report = sys.unraisablehook
 
     def hook(unraisable: sys.UnraisableHookArgs) -> None:
-        interrupt = unraisable.exc_value
-        here = sys._getframe()
+        caller = sys._getframe().f_back
         # Without a caller, Python is exiting, and the remaining ``atexit`` functions must still run.
-        if not isinstance(interrupt, KeyboardInterrupt) or here.f_back is None:
+        if caller and isinstance(unraisable.exc_value, KeyboardInterrupt):
+            _raise_later(unraisable.exc_value, caller)
+        else:
             report(unraisable)
-            return
-
-        def raise_again(frame: FrameType, event: str, _argument: object) -> None:
-            if event in SAFE_EVENTS and frame is not here:
-                raise interrupt  # which also removes this profile function
-
-        # A new signal would be handled, and dropped, inside this hook.
-        sys.setprofile(raise_again)
 
     sys.unraisablehook = hook
+
+
+def _raise_later(interrupt: KeyboardInterrupt, caller: FrameType) -> None:
+    """Raise the interrupt once ``caller`` continues. Until then, other finalizers may run, and would drop it too."""
+    position = caller.f_lasti
+
+    def profile(frame: FrameType, event: str, _argument: object) -> None:
+        # A call into C may be about to release a lock.
+        if event != "c_call" and (frame is caller or caller.f_lasti != position):
+            raise interrupt  # which also removes this profile function
+
+    sys.setprofile(profile)

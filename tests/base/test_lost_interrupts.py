@@ -8,7 +8,7 @@ import pytest
 from support.project.releases import ROOT
 
 PRELUDE = """
-import atexit, signal, threading, types
+import atexit, gc, signal, socket, threading, types
 from labkit.base.lost_interrupts import keep_interrupts
 
 class Struck:
@@ -30,6 +30,22 @@ try:
 except KeyboardInterrupt:
     print("stopped")
 print(lock.locked())
+"""
+# Python discards what is raised while it warns about an open socket, without calling any hook.
+COLLECTED = """
+class Tidy:
+    def __del__(self):
+        print("tidied")
+
+gc.disable()
+garbage = [Struck(), Tidy(), socket.socket()]
+garbage.append(garbage)
+del garbage
+try:
+    gc.collect()
+    work()
+except KeyboardInterrupt:
+    print("stopped")
 """
 COMMAND = """
 from labkit.commands import cli
@@ -61,6 +77,10 @@ def test_python_alone_drops_the_interrupt():
 def test_the_interrupt_is_raised_once_and_leaves_no_lock_held(count):
     result = python("keep_interrupts()" + INTERRUPTED.format(count=count))
     assert (result.returncode, result.stdout, result.stderr) == (0, "stopped\nFalse\n", "")
+
+
+def test_the_other_finalizers_of_a_garbage_collection_run_first():
+    assert python("keep_interrupts()" + COLLECTED).stdout == "tidied\nstopped\n"
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
