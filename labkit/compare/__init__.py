@@ -27,7 +27,7 @@ from labkit.compare.scenarios import Scenario
 from labkit.compare.simulation import simulate
 from labkit.compare.strategies.strategy import STRATEGIES, Strategy
 from labkit.compare.strategies.strategy import TYPES as TYPES
-from labkit.lab.fault_schedule import Fault
+from labkit.experiments.fault_schedule import Fault
 from labkit.results.comparisons.comparison import Comparison, Result
 
 # Studies load NumPy and joblib, which every Lab and the judge would otherwise wait for.

@@ -16,9 +16,9 @@ from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.compare.strategies.strategy import Strategy, checked_strategies
 from labkit.compare.turns import ONLY_THREADS_RACE, check_room, connection_obstacle
 from labkit.errors import UsageError
+from labkit.experiments.fault_schedule import Fault
 from labkit.faults import JOIN
 from labkit.lab import Lab
-from labkit.lab.fault_schedule import Fault
 from labkit.programs.program_lookup import command_line
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.tasks import Task

@@ -17,7 +17,7 @@ from labkit.base import checks
 from labkit.compare.strategies.strategy import Strategy, checked_strategies
 from labkit.compare.strategies.task_attributes import LONG, SHORT, URGENT
 from labkit.errors import UsageError
-from labkit.lab.fault_schedule import JOIN, Fault
+from labkit.experiments.fault_schedule import JOIN, Fault
 from labkit.tasks import WORKLOADS, Task
 
 Focus = Literal["time", "finish", "class", "key", "order", "safety"]

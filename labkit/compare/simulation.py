@@ -3,15 +3,13 @@
 from collections.abc import Iterable, Sequence
 
 from labkit.base import checks
-from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
+from labkit.compare.prediction import predicted
+from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategies.strategy import Strategy
-from labkit.lab.fault_schedule import Fault
+from labkit.experiments.fault_schedule import Fault
 from labkit.results.comparisons.comparison import Comparison
-from labkit.results.run_facts.notes import OVERHEAD_NOTE
-from labkit.results.run_facts.overhead import overhead_text
 from labkit.tasks import Task
-lazy from labkit.results.one_run.simulated import SimulatedWorkload
 
 
 @checks.known_settings()
@@ -68,33 +66,3 @@ def simulate(
         overhead=overhead,
     )
     return predicted(plan)
-
-
-def predicted(plan: ComparisonPlan) -> Comparison:
-    """Return the model's results for a planned comparison. UsageError if the model can't simulate it."""
-    # These load NumPy, which every Lab and the judge would otherwise wait for.
-    from labkit.compare.model.replay import simulated_result
-
-    plan.check_model()
-    workload = SimulatedWorkload(plan.tasks, plan.pace)
-    results = []
-    for number, entry in enumerate(plan.entries):
-        about = {
-            "title": plan.title,
-            "description": plan.description,
-            "focus": plan.focus,
-            "speed_up": plan.speed_up,
-            "latency": plan.latency,
-            "random_workload": plan.is_random,
-            "baseline": plan.baseline == number,
-            "notes": [
-                *plan.notes,
-                *filter(None, [plan.shortage]),
-                OVERHEAD_NOTE.format(overhead_text(plan.overhead)),
-            ],
-        }
-        speeds = dict(zip(entry.names, entry.speeds, strict=True))
-        results.append(
-            simulated_result(entry.strategy, entry.layout, speeds, workload, entry.prediction, about)
-        )
-    return Comparison(tuple(results))

@@ -15,7 +15,7 @@ from labkit.clients.connection_classes import advice_for_error
 from labkit.lab.lab import Lab
 
 # The tap is imported when it is first used.
-lazy from labkit.lab.lab_tap import LabTap
+lazy from labkit.experiments.lab_tap import LabTap
 
 __all__ = ["Lab", "LabTap"]
 

@@ -20,7 +20,7 @@ from labkit.brokers.broker import Broker
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.faults import short_ack_timeout
 from labkit.errors import EngineError, LabError, WaitTimeoutError
-from labkit.lab import stale_resources
+from labkit.experiments import stale_resources
 from labkit.lab.lab import Lab
 from labkit.ledger import Ledger
 from labkit.setup.docker_cli import docker

@@ -29,23 +29,16 @@ from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
 from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError
 from labkit.errors import LabError, UsageError
-from labkit.lab import (
-    accounts,
-    broker_faults,
-    completion,
-    hash_exchange,
-    notebook_setup,
-    open_labs,
-    retry_queues,
-)
-from labkit.lab.experiment import Experiment
-from labkit.lab.fault_schedule import Fault
-from labkit.lab.lab_session import LabSession, check_lesson_name, valid_queue_name
-from labkit.lab.lanes import SEPARATOR, Lanes
+from labkit.experiments import accounts, broker_faults, completion, hash_exchange, retry_queues
+from labkit.experiments.experiment import Experiment
+from labkit.experiments.fault_schedule import Fault
+from labkit.experiments.lab_session import LabSession, check_lesson_name, valid_queue_name
+from labkit.experiments.lanes import SEPARATOR, Lanes
+from labkit.experiments.open_taps import OpenTaps
+from labkit.experiments.worker_roles import roles
+from labkit.lab import notebook_setup, open_labs
 from labkit.lab.open_labs import abandon_if_interrupted, sigint_masked
-from labkit.lab.open_taps import OpenTaps
 from labkit.lab.restoring import restore_at_exit, start_found_nodes
-from labkit.lab.worker_roles import roles
 from labkit.ledger import Ledger
 from labkit.loads import Sample
 from labkit.management.api_objects import Queue, QueueType
@@ -58,7 +51,7 @@ from labkit.tasks.handlers import HANDLERS, Handler
 lazy from labkit.compare import Comparison, Race, RaceObserver, Scenario, Strategy
 lazy from labkit.compare.racing.worker_pool import WorkerKind
 lazy from labkit.compare.scenarios import Focus
-lazy from labkit.lab.lab_tap import LabTap
+lazy from labkit.experiments.lab_tap import LabTap
 
 WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name

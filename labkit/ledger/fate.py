@@ -1,6 +1,7 @@
 """Decide what happened to tasks that should wait in a queue and are not there: the only place that does so.
 
-A tap finds them while it runs (``tap.missing_tasks``), and the lab at the end of an experiment (``lab.missing_tasks``).
+A tap finds them while it runs (``tap.missing_tasks``), and the lab at the end of an experiment
+(``experiments.missing_tasks``).
 Each collects the clues that it can get. A consumer that neither of them observes may have taken the tasks. The broker
 counts that, but late, and may never count the last second of a client that disconnected. So only this is claimed:
 

@@ -12,7 +12,7 @@ from labkit.base.log import logger
 from labkit.base.words import natural, plural
 from labkit.brokers import Broker
 from labkit.compare import Comparison, Race, RaceObserver, Strategy
-from labkit.compare.simulation import predicted
+from labkit.compare.prediction import predicted
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.faults import JOIN

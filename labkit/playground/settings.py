@@ -22,8 +22,8 @@ from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.strategy import with_settings
 from labkit.errors import SavedRunError, UsageError
+from labkit.experiments.fault_schedule import never_ends
 from labkit.faults import JOIN
-from labkit.lab.fault_schedule import never_ends
 from labkit.playground.limits import (
     MAX_REPLAYED_TASKS,
     MAX_RUN_SECONDS,

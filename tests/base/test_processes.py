@@ -13,7 +13,7 @@ from support.base.servers import free_port
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.base import launcher, processes
-from labkit.lab import stale_resources
+from labkit.experiments import stale_resources
 
 SLEEP = f"import time; time.sleep({FOREVER})"
 RUN_AS_CHILD = "import subprocess, sys; subprocess.run([sys.executable, '-c', sys.argv[1]])"

@@ -12,7 +12,8 @@ from labkit import brokers
 from labkit.brokers.connection import explain
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import AccessRefusedError, VirtualHostError
-from labkit.lab import Lab, lab_session
+from labkit.experiments import lab_session
+from labkit.lab import Lab
 
 LIMIT = 30.0  # seconds
 

@@ -64,7 +64,7 @@ def test_the_counts_add_up_just_before_the_labs_producer_starts(lab, monkeypatch
 
 def test_the_tasks_are_missing_if_the_lab_fails_before_it_starts_the_producer(lab, monkeypatch):
     queue = lab.queue("work")
-    monkeypatch.setattr("labkit.lab.experiment.Experiment.use", Mock(side_effect=UsageError("No.")))
+    monkeypatch.setattr("labkit.experiments.experiment.Experiment.use", Mock(side_effect=UsageError("No.")))
     with pytest.raises(UsageError):
         lab.publish(queue, tasks.equal(3))
     assert (lab.ledger.counts().adds_up, lab.ledger.pending_ids()) == (False, set())

@@ -24,7 +24,7 @@ from labkit.exercises import (
     lesson_10,
 )
 from labkit.exercises.shared import harness
-from labkit.lab.stale_resources import owner
+from labkit.experiments.stale_resources import owner
 from labkit.ledger import Ledger
 from labkit.lesson import votes
 from labkit.tap import Tap

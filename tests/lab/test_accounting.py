@@ -11,7 +11,7 @@ from labkit.clients.worker import Worker
 from labkit.compare import Strategy
 from labkit.compare.compare import measure
 from labkit.errors import BrokerDownError, WaitTimeoutError
-from labkit.lab import final_depths
+from labkit.experiments import final_depths
 from labkit.ledger import Kind, Outcome
 from labkit.results import tables
 from labkit.results.comparisons.comparison import Comparison

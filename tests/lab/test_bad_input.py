@@ -26,7 +26,8 @@ from labkit.errors import (
     UsageError,
     WaitTimeoutError,
 )
-from labkit.lab import Lab, completion
+from labkit.experiments import completion
+from labkit.lab import Lab
 from labkit.ledger import Ledger
 from labkit.management import http_client
 from labkit.results.one_run.run import Run

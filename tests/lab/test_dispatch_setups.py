@@ -8,7 +8,8 @@ from support.waiting import until
 from labkit import tasks
 from labkit.clients.producer import Route
 from labkit.errors import ForeignQueueError, QueueMissingError, UsageError
-from labkit.lab import Lab, completion
+from labkit.experiments import completion
+from labkit.lab import Lab
 from labkit.management import Management
 
 SECONDS_PER_DOT = 0.01

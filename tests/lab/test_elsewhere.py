@@ -11,8 +11,8 @@ from support.waiting import until
 
 from labkit import tasks
 from labkit.errors import WaitTimeoutError
-from labkit.lab import completion, missing_tasks
-from labkit.lab.missing_tasks import MissingTasks
+from labkit.experiments import completion, missing_tasks
+from labkit.experiments.missing_tasks import MissingTasks
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.fate import Clues
 from labkit.management.api_objects import FRESH_AGE

@@ -11,7 +11,8 @@ from support.waiting import FOREVER
 from labkit import management, tasks
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import AccessRefusedError, UsageError, VirtualHostError
-from labkit.lab import Lab, lab_session, survival, virtual_host
+from labkit.experiments import lab_session, virtual_host
+from labkit.lab import Lab, survival
 
 TIMEOUT = 60
 

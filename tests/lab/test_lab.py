@@ -24,7 +24,8 @@ from labkit.errors import (
     UsageError,
     WaitTimeoutError,
 )
-from labkit.lab import Lab, lab_session
+from labkit.experiments import lab_session
+from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
 from labkit.loads import LoadSampler
 from labkit.results.one_run.run import Run

@@ -15,7 +15,8 @@ from labkit import management, tasks
 from labkit.clients.producer import Route
 from labkit.clients.worker import Worker
 from labkit.errors import BrokerDownError, CancelledError, ForeignQueueError, ManagementError, UsageError
-from labkit.lab import Lab, broker_faults
+from labkit.experiments import broker_faults
+from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.management.shared_listing import SharedListing
 

@@ -6,7 +6,8 @@ from support.charts.chart_text import words
 from labkit import charts, management
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.errors import EngineError, UsageError
-from labkit.lab import delivery_limits, stale_resources
+from labkit.experiments import stale_resources
+from labkit.lab import delivery_limits
 from labkit.setup.docker_cli import docker
 
 SECONDS_PER_DOT = 0.1

@@ -13,8 +13,8 @@ from labkit.brokers.broker import Address
 from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.errors import AccessRefusedError, PortTakenError, ResourceAlarmError
-from labkit.lab import broker_faults
-from labkit.lab.broker_faults import QUEUE_PERSISTED_AFTER
+from labkit.experiments import broker_faults
+from labkit.experiments.broker_faults import QUEUE_PERSISTED_AFTER
 from labkit.ledger import Outcome
 
 SECONDS_PER_DOT = 0.05

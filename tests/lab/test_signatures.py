@@ -12,7 +12,7 @@ from labkit import Lab
 from labkit.clients import Producer, Worker, WorkerSettings
 from labkit.clients.worker_settings import options
 from labkit.compare import compare
-from labkit.lab.experiment import Experiment
+from labkit.experiments.experiment import Experiment
 
 pytestmark = pytest.mark.quick
 

@@ -13,7 +13,8 @@ from support.commands.terminal import Program
 
 from labkit import management, tasks
 from labkit.errors import ForeignQueueError, ManagementError, UsageError
-from labkit.lab import Lab, virtual_host
+from labkit.experiments import virtual_host
+from labkit.lab import Lab
 
 
 def open_lab(lesson, broker, **settings):

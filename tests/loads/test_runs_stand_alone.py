@@ -8,7 +8,7 @@ import pytest
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
-from labkit.lab import lab_session
+from labkit.experiments import lab_session
 from labkit.ledger import Kind, Ledger, WorkerSetup
 from labkit.loads import Load, Loads, carryover
 from labkit.loads.attribution import Attribution

@@ -125,7 +125,7 @@ RARER_MISTAKES = {
     "mistake", [*MISTAKES, *(pytest.param(name, marks=night) for name in RARER_MISTAKES)]
 )
 def test_a_mistake_is_named_without_waiting_for_a_timeout(lab, write_worker, mistake, capsys, monkeypatch):
-    monkeypatch.setattr("labkit.lab.completion.STALL_WARNING", 1.0)
+    monkeypatch.setattr("labkit.experiments.completion.STALL_WARNING", 1.0)
     replacements, cause, evidence = (MISTAKES | RARER_MISTAKES)[mistake]
     write_worker(replacements)
     if mistake in CANNOT_START:

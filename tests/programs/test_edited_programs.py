@@ -8,7 +8,7 @@ from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import Run, tasks
 from labkit.errors import ProgramError
-from labkit.lab import broker_faults, completion
+from labkit.experiments import broker_faults, completion
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
 from labkit.tap import missing_tasks
@@ -158,7 +158,7 @@ def test_the_copy_that_cannot_subscribe_is_named(lab, start):
 
 
 def test_a_notebook_moves_on_from_a_wait_that_a_missing_ack_has_left_stuck(lab, start, monkeypatch):
-    monkeypatch.setattr("labkit.lab.experiment.in_notebook", lambda: True)
+    monkeypatch.setattr("labkit.experiments.experiment.in_notebook", lambda: True)
     lab.publish("tasks", tasks.equal(3, cost=0))
     ada = start({ACK: ""})
     lab.wait(lambda: lab.ledger.acknowledged_by("Ada"), "an ack", timeout=PATIENCE)

@@ -91,7 +91,7 @@ def start(lab, tmp_path):
 
 @pytest.mark.parametrize("lines", [SUBSCRIBE, DEAD_BRANCH], ids=["unused function", "dead branch"])
 def test_an_ack_that_never_runs_does_not_hide_a_forgotten_one(lab, start, lines, capsys, monkeypatch):
-    monkeypatch.setattr("labkit.lab.completion.STALL_WARNING", 0.5)
+    monkeypatch.setattr("labkit.experiments.completion.STALL_WARNING", 0.5)
     start(lines)
     run = lab.finish(timeout=FOREVER)
     assert capsys.readouterr().out.count(FORGOTTEN) == 1

@@ -11,7 +11,7 @@ from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import Run, live, tasks
 from labkit.errors import ProgramError, WaitTimeoutError
-from labkit.lab import completion
+from labkit.experiments import completion
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.notices import NoticeKind
 from labkit.results.explanation.account import account_of
@@ -222,7 +222,7 @@ def test_a_kill_is_only_blamed_for_losses_that_it_could_have_caused(lab, start, 
 
 def test_progress_restarts_the_clock_of_a_stall(monkeypatch):
     now = [0.0]
-    monkeypatch.setattr("labkit.lab.stalls.time", type("Clock", (), {"monotonic": lambda: now[0]}))
+    monkeypatch.setattr("labkit.experiments.stalls.time", type("Clock", (), {"monotonic": lambda: now[0]}))
     stall = completion.Stall(ledger := Ledger(), seconds_per_dot=0.1)
     ledger.add([tasks.Task("long", b"", cost=200)])
     ledger.record(Kind.DELIVERED, "long", "Ada")

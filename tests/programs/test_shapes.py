@@ -88,7 +88,7 @@ COUNT = 6
 def start(lab, tmp_path, monkeypatch):
     """Return a function that starts a worker. Only evidence can end its run, because no timeout ever expires."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("labkit.lab.completion.STALL_WARNING", FOREVER)
+    monkeypatch.setattr("labkit.experiments.completion.STALL_WARNING", FOREVER)
     monkeypatch.setattr("labkit.programs.work_recorder.LATE_ANSWER_TIME", FOREVER)
     lab.queue("tasks")
 

@@ -32,7 +32,7 @@ ANYTHING = (
         "pytest_plugin.py",
         "results/one_run/run.py",  # the causes are needed only for an explanation
     ),
-    *("lab/lab.py", "lab/open_taps.py"),  # comparisons and taps, which most scripts don't use
+    *("lab/lab.py", "experiments/open_taps.py"),  # comparisons and taps, which most scripts don't use
     "loads/loads.py",  # its DataFrame
     "bench/browser.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
@@ -40,7 +40,7 @@ ANYTHING = (
     *("compare/saving.py", "compare/studies/study.py", "tools/diagnosis/output/report_files.py"),  # charts
     *(
         "compare/preparation/planning.py",
-        "compare/simulation.py",
+        "compare/prediction.py",
     ),  # NumPy, which the judge must start without
     *("tasks/__init__.py", "compare/compare.py", "exercises/shared/recorded_runs.py"),  # pandas and charts
 )

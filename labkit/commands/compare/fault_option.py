@@ -5,8 +5,8 @@ from collections.abc import Sequence
 
 from labkit.base.words import brief, listed
 from labkit.errors import UsageError
+from labkit.experiments.fault_schedule import Fault
 from labkit.faults import FAULTS, find_fault
-from labkit.lab.fault_schedule import Fault
 from labkit.tasks.typed_durations import parse_duration
 
 NO_FAULTS = "none"

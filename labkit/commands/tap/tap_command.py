@@ -45,8 +45,8 @@ lazy from labkit.base.words import plural, some
 lazy from labkit.brokers import Broker
 lazy from labkit.commands.tap.tap_files import check_path, save_recording, save_timeline
 lazy from labkit.commands.tap.tap_table import TapTable
+lazy from labkit.experiments.open_taps import port_taken
 lazy from labkit.faults import find_fault
-lazy from labkit.lab.open_taps import port_taken
 lazy from labkit.ledger import Ledger
 lazy from labkit.management.topology import Topology
 lazy from labkit.results.one_run.run import Run, warning

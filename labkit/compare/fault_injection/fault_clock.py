@@ -8,9 +8,9 @@ from labkit.base import checks
 from labkit.base.log import logger
 from labkit.compare.fault_injection.fault_targets import FaultInjector, FaultTarget, Outcome
 from labkit.errors import LabError, NotOurBrokerError, UsageError
+from labkit.experiments.fault_schedule import Fault
 from labkit.faults import FaultKind, fault_named
 from labkit.lab import Lab
-from labkit.lab.fault_schedule import Fault
 
 START_POLL_INTERVAL = 0.002  # seconds
 

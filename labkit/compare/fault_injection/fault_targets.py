@@ -8,9 +8,9 @@ from typing import Any
 
 from labkit.clients.worker import State, Worker
 from labkit.errors import LabError, UsageError
+from labkit.experiments.fault_schedule import Fault
 from labkit.faults import BANDWIDTH, DELAY, FAULTS, JOIN, FaultKind
 from labkit.lab import Lab
-from labkit.lab.fault_schedule import Fault
 from labkit.programs.program import Program
 from labkit.tap import Tap
 

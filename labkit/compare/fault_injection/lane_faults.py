@@ -16,9 +16,9 @@ from labkit.compare.fault_injection.fault_targets import (
     new_worker_name,
 )
 from labkit.errors import LabError, UsageError
+from labkit.experiments.fault_schedule import DROP_ACK, Fault
 from labkit.faults import JOIN
 from labkit.lab import Lab
-from labkit.lab.fault_schedule import DROP_ACK, Fault
 from labkit.ledger import Kind, Ledger
 from labkit.tap import Tap
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from labkit.compare.turns import COMPUTING_KINDS
 from labkit.errors import TaskError, UsageError
-from labkit.lab.fault_schedule import Fault
+from labkit.experiments.fault_schedule import Fault
 from labkit.tasks import Task
 from labkit.tasks.handlers import perform
 

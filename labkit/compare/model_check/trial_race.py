@@ -7,8 +7,8 @@ from random import Random
 from typing import Any
 
 from labkit.compare.compare import compare
+from labkit.compare.prediction import predicted
 from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
-from labkit.compare.simulation import predicted
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.lab import Lab
 from labkit.results.comparisons.comparison import Comparison

@@ -10,26 +10,27 @@ from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.words import duration, plural, some
 from labkit.base.worker_names import worker_names
-from labkit.compare.feasibility import checked_layout, team_settings, with_true_label
+from labkit.compare.feasibility import checked_layout, with_true_label
 from labkit.compare.model import refusals
 from labkit.compare.preparation import timers
 from labkit.compare.preparation.description import describe
+from labkit.compare.preparation.entry import Entry
 from labkit.compare.preparation.shortage import shortage
 from labkit.compare.preparation.utilization import capacity_note, dots_per_second
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.strategies import task_attributes
-from labkit.compare.strategies.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
+from labkit.compare.strategies.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures
 from labkit.compare.strategies.scaling.strategy import Autoscale, likely_team
 from labkit.compare.strategies.strategy import Strategy, checked_strategies, with_settings
 from labkit.compare.support.checking import check_model
 from labkit.compare.turns import ONLY_THREADS_RACE, file_obstacle, reason_for_turns
 from labkit.errors import UsageError
-from labkit.lab.fault_schedule import JOIN, Fault, checked_schedule
+from labkit.experiments.fault_schedule import JOIN, Fault, checked_schedule
 from labkit.ledger.roster import free_names
 from labkit.tasks import Task
 from labkit.tasks.patterns import pattern_of
 from labkit.tasks.poisson_arrivals import POISSON, draw
-lazy from labkit.results.one_run.simulated import Replayed, SimulatedWorkload
+lazy from labkit.results.one_run.simulated import SimulatedWorkload
 lazy from labkit.tasks.reading.recorded import RecordedWorkload
 
 ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
@@ -40,33 +41,6 @@ MAX_SPED_UP_SECONDS = 3600.0  # a speed-up that leaves more than this isn't a wa
 MAX_LATENCY = 10.0  # seconds
 DEFAULT_WORKERS = 2
 DEFAULT_STRATEGIES = ("round-robin", "prefetch")
-
-
-@dataclass(frozen=True)
-class Entry:
-    """One strategy in a comparison, with its queues, its workers, and the model's ``prediction`` of its run.
-
-    The timers in ``layout`` and ``worker_settings`` are sped up, while ``strategy`` keeps the user's own values.
-    """
-
-    strategy: Strategy
-    layout: Layout
-    speeds: tuple[float, ...]
-    names: tuple[str, ...]
-    prediction: "Replayed"  # noqa: UP037 (without quotes, the dataclass would import numpy)
-    speed_up: float = 1.0
-
-    @property
-    def seconds(self) -> float:
-        """The estimated time of the run. It ignores faults, and any settings that the model can't simulate."""
-        return float(self.prediction.finished.max())
-
-    def worker_settings(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
-        """Return the settings that this worker runs with. Workers are numbered from 0."""
-        if worker < len(self.speeds):
-            return dict(self.layout.worker_settings[worker])
-        settings = team_settings(self.strategy, speeds, first=worker)[0]
-        return timers.scaled_settings(settings, self.speed_up)
 
 
 @dataclass(frozen=True)
@@ -423,7 +397,7 @@ def _reason_for_turns(
         return ""
     if in_turn is None:
         teams = [entry.speeds for entry in entries]
-        slots = [[settings["concurrency"] for settings in entry.layout.worker_settings] for entry in entries]
+        slots = [entry.slots for entry in entries]
         reason = reason_for_turns(tasks, teams, pace / speed_up, slots)
         # The reason may quote a time or a rate, which isn't in the workload's own units.
         if reason and speed_up != 1 and reason != reason_for_turns(tasks, teams, pace, slots):

@@ -8,7 +8,8 @@ import numpy as np
 
 from labkit.base.words import duration, plural
 from labkit.compare.model import refusals
-from labkit.compare.preparation.planning import TOO_LONG_FROM, ComparisonPlan, Entry, plan_comparison
+from labkit.compare.preparation.entry import Entry
+from labkit.compare.preparation.planning import TOO_LONG_FROM, ComparisonPlan, plan_comparison
 from labkit.compare.preparation.shortage import shortage
 from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES
 from labkit.compare.strategies.strategy import Strategy

@@ -10,7 +10,8 @@ from labkit.base.machine_load import LoadWatch
 from labkit.clients.producer import Route
 from labkit.compare.fault_injection.lane_faults import LaneInjector
 from labkit.compare.preparation import timers
-from labkit.compare.preparation.planning import ComparisonPlan, Entry
+from labkit.compare.preparation.entry import Entry
+from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing.lane_queues import LaneQueues
 from labkit.compare.racing.load_routing import LoadRouter
 from labkit.compare.racing.own_command import UNSEEN_STARTS, early_acks, mismatches
@@ -18,7 +19,7 @@ from labkit.compare.racing.worker_pool import WorkerPool, check_entry
 from labkit.compare.strategies.scaling.scaler import Scaler
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.scaling.team import ScaledTeam
-from labkit.lab.fault_schedule import Fault
+from labkit.experiments.fault_schedule import Fault
 from labkit.ledger import Ledger
 from labkit.results.one_run.run import Run
 from labkit.results.phrases import quoted

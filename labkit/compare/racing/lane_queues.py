@@ -8,8 +8,8 @@ from labkit.base.log import ignoring
 from labkit.clients.retries import Retries
 from labkit.compare.strategies.layout import DEFAULT_QUEUE
 from labkit.errors import QueueMissingError
+from labkit.experiments.retry_queues import delay_queue
 from labkit.lab import Lab
-from labkit.lab.retry_queues import delay_queue
 from labkit.management.api_objects import QueueType
 
 COMMAND_QUEUE = "compare"  # a user's own worker program may rely on this name

@@ -8,7 +8,7 @@ from contextlib import closing
 from labkit.base.log import ignoring
 from labkit.clients.producer import Route
 from labkit.compare.feasibility import checked_chooser
-from labkit.compare.preparation.planning import Entry
+from labkit.compare.preparation.entry import Entry
 from labkit.compare.strategies.layout import ROUTING_SEED
 from labkit.errors import LabError
 from labkit.ledger import Ledger, Outcome

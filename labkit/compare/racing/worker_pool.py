@@ -9,7 +9,8 @@ from labkit.base.words import duration
 from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
 from labkit.compare.fault_injection.fault_targets import PROCESS_ACTIONS
-from labkit.compare.preparation.planning import ComparisonPlan, Entry
+from labkit.compare.preparation.entry import Entry
+from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing import own_command
 from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.support.checking import (

@@ -22,7 +22,7 @@ from labkit.compare.strategies.strategy import STRATEGIES, Strategy, checked_str
 from labkit.compare.studies import varied
 from labkit.compare.studies.quantities import check_class, deciding_quantity, measured_classes, parse_measure
 from labkit.errors import UsageError
-from labkit.lab.fault_schedule import Fault
+from labkit.experiments.fault_schedule import Fault
 from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity
 from labkit.results.run_facts.notes import SPLIT_NOTE
 from labkit.tasks import Task, poisson_arrivals

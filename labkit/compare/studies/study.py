@@ -18,8 +18,8 @@ from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.studies import checking, files, running
 from labkit.compare.studies.design import Design, design_study
 from labkit.errors import UsageError
+from labkit.experiments.fault_schedule import Fault
 from labkit.lab import Lab
-from labkit.lab.fault_schedule import Fault
 from labkit.results.comparisons.comparison import WIDTH
 from labkit.results.curves import tables, text
 from labkit.results.curves.curves import Curves

@@ -8,8 +8,8 @@ from labkit import lesson
 from labkit.base.words import plural, some
 from labkit.errors import QueueMissingError
 from labkit.exercises import lesson_07
+from labkit.experiments.lab_tap import LabTap
 from labkit.lab import Lab
-from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 

@@ -12,8 +12,8 @@ from labkit.base.words import listed, plural
 from labkit.exercises import lesson_08
 from labkit.exercises.lesson_08.alert_rule import Reading
 from labkit.exercises.lesson_08.staged_failures import Watched
+from labkit.experiments.lab_tap import LabTap
 from labkit.lab import Lab
-from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.programs.program import Program

@@ -31,7 +31,8 @@ from labkit.exercises.lesson_10.tls_parties import (  # noqa: F401 - the noteboo
 from labkit.exercises.shared.call_answer import call_function
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.texts import Texts
-from labkit.lab import Lab, accounts, virtual_host
+from labkit.experiments import accounts, virtual_host
+from labkit.lab import Lab
 from labkit.results.table_text import html_table
 
 PASSWORD_BYTES = 8  # random bytes in a password

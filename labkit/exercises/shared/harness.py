@@ -27,7 +27,7 @@ from labkit.exercises.shared.channels import is_for_blocking
 from labkit.exercises.shared.exercise import CheckError, Function, Wrong, expect
 from labkit.exercises.shared.learner_errors import describe_error
 from labkit.exercises.shared.outages import is_about_the_answer, raise_after_outage
-from labkit.lab.stale_resources import owner
+from labkit.experiments.stale_resources import owner
 from labkit.tap import amqp_events
 from labkit.tap.amqp_frames import OTHER_PROTOCOL
 from labkit.tap.trial import TrialQueues, WireLog, start_tap

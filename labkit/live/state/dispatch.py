@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from labkit.experiments.lanes import SEPARATOR
 from labkit.faults import speed_factor
-from labkit.lab.lanes import SEPARATOR
 from labkit.ledger import Ledger
 from labkit.results.one_run.run import Run
 from labkit.results.run_facts.about_values import as_mapping

@@ -2,7 +2,7 @@
 
 from labkit.brokers import Broker
 from labkit.errors import UsageError
-from labkit.lab.virtual_host import FOR_A_LEARNER, FOR_LESSONS, TENANTS
+from labkit.experiments.virtual_host import FOR_A_LEARNER, FOR_LESSONS, TENANTS
 from labkit.lesson.votes import EXCHANGE, KINDS
 from labkit.management import Management
 from labkit.teaching.classroom.roster import CLASS, TEACHER, Roster

@@ -12,7 +12,7 @@ from labkit.alerts.watcher import AlertTracker
 from labkit.base.progress import say, waiting
 from labkit.base.words import listed, plural
 from labkit.brokers import Broker
-from labkit.lab import virtual_host
+from labkit.experiments import virtual_host
 from labkit.management import Channel, Queue
 from labkit.results.table_text import text_table
 from labkit.tools.diagnosis.metrics_findings import QueueFindings

@@ -18,8 +18,8 @@ from support.waiting import until
 from labkit.base.log import ignoring
 from labkit.commands.cli import main
 from labkit.errors import ForeignQueueError, UsageError
+from labkit.experiments import virtual_host
 from labkit.judge import Verdict, judge
-from labkit.lab import virtual_host
 from labkit.tap.trial import TrialQueues
 from labkit.tools.judge.messages.task_file import read_tasks
 from labkit.tools.judge.running import trial_queue

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from labkit.brokers import Broker
 from labkit.brokers.private_broker import PrivateBroker
-from labkit.lab import delivery_limits, stale_resources
+from labkit.experiments import stale_resources
+from labkit.lab import delivery_limits
 from labkit.setup.find_programs import RabbitMQ
 
 FOLDER = "judge"  # in the lab's state folder

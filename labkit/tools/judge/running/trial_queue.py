@@ -15,7 +15,7 @@ from labkit.base.log import ignoring, logger
 from labkit.brokers import Broker
 from labkit.brokers.ownership import Ownership
 from labkit.errors import ManagementError, UsageError
-from labkit.lab import virtual_host
+from labkit.experiments import virtual_host
 from labkit.management.api_objects import Queue
 from labkit.tap.trial import TrialQueues
 from labkit.tasks import fresh_id

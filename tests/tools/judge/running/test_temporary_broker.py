@@ -6,8 +6,8 @@ import pytest
 
 from labkit import brokers
 from labkit.brokers.private_broker import PrivateBroker
+from labkit.experiments import stale_resources
 from labkit.judge import Verdict, judge
-from labkit.lab import stale_resources
 from labkit.tools.judge.running.temporary_broker import FOLDER
 
 WORKER = Path(__file__).parents[1] / "workers" / "main_thread.py"

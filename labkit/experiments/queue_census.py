@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from labkit.base.log import ignoring
 from labkit.clients.producer import Producer
 from labkit.errors import BrokerError, ManagementError, QueueMissingError
-from labkit.lab.lab_session import LabSession
+from labkit.experiments.lab_session import LabSession
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.events import QUEUE_GONE, WHICH_UNKNOWN
 from labkit.ledger.queue_contents import Destination, QueueContents

@@ -27,13 +27,13 @@ from labkit.errors import (
     ManagementError,
     WaitTimeoutError,
 )
-from labkit.lab import retry_queues
-from labkit.lab.fault_schedule import Fault
-from labkit.lab.final_depths import FinalDepths
-from labkit.lab.lab_session import LabSession, valid_queue_name
-from labkit.lab.missing_tasks import MissingTasks
-from labkit.lab.open_taps import OpenTaps
-from labkit.lab.stalls import describe_holders
+from labkit.experiments import retry_queues
+from labkit.experiments.fault_schedule import Fault
+from labkit.experiments.final_depths import FinalDepths
+from labkit.experiments.lab_session import LabSession, valid_queue_name
+from labkit.experiments.missing_tasks import MissingTasks
+from labkit.experiments.open_taps import OpenTaps
+from labkit.experiments.stalls import describe_holders
 from labkit.ledger import Ledger
 from labkit.ledger.dead_ends import record_dead_ends
 from labkit.loads import LoadSampler

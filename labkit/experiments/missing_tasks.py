@@ -15,9 +15,9 @@ from labkit.base.waiting import becomes_true
 from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.errors import BrokerError, ManagementError, QueueMissingError
-from labkit.lab.lab_session import LabSession
-from labkit.lab.queue_census import QueueCensus
-from labkit.lab.queue_counters import QueueCounters
+from labkit.experiments.lab_session import LabSession
+from labkit.experiments.queue_census import QueueCensus
+from labkit.experiments.queue_counters import QueueCounters
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.fate import Clues, fate_of, in_order_of_leaving, never_existed

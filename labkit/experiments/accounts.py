@@ -8,7 +8,7 @@ from urllib.parse import quote
 import pika
 
 from labkit.errors import AccessRefusedError
-from labkit.lab.lab_session import LabSession
+from labkit.experiments.lab_session import LabSession
 
 
 def reserve(session: LabSession, kind: str, name: str) -> str:

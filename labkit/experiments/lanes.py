@@ -11,7 +11,7 @@ import pika
 from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.errors import BrokerError, ManagementError, UsageError
-from labkit.lab.lab_session import LabSession, close_quietly
+from labkit.experiments.lab_session import LabSession, close_quietly
 from labkit.ledger import Ledger
 from labkit.management.api_objects import Channel
 from labkit.management.shared_listing import SharedListing

@@ -8,7 +8,7 @@ from pika.adapters.blocking_connection import BlockingChannel
 
 from labkit.clients.republisher import portable
 from labkit.clients.retries import ATTEMPT, ATTEMPTS, ERROR, Retries
-from labkit.lab.lab_session import LabSession, valid_queue_name
+from labkit.experiments.lab_session import LabSession, valid_queue_name
 from labkit.ledger import Kind, Ledger
 
 # Headers that a replayed message loses: a worker that counts attempts by them would give up immediately.

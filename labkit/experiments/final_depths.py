@@ -5,7 +5,7 @@ from collections import Counter
 from labkit.base.log import logger
 from labkit.base.waiting import becomes_true
 from labkit.errors import BrokerError, QueueMissingError
-from labkit.lab.lab_session import LabSession
+from labkit.experiments.lab_session import LabSession
 from labkit.ledger import Ledger, Outcome
 
 REQUEUE_TIMEOUT = 5.0  # seconds for the broker to requeue the messages of channels that have just closed

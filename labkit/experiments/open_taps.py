@@ -8,11 +8,11 @@ import pika
 from labkit.brokers import Broker
 from labkit.brokers.node_config import free_port
 from labkit.errors import PortTakenError
-from labkit.lab.lab_session import LabSession
+from labkit.experiments.lab_session import LabSession
 from labkit.ledger import Ledger
 from labkit.management.api_objects import Channel
 from labkit.management.topology import Topology
-lazy from labkit.lab.lab_tap import LabTap
+lazy from labkit.experiments.lab_tap import LabTap
 
 GLOBAL_QOS_DENIED = (
     4,

@@ -28,7 +28,7 @@ from labkit.errors import (
     UsageError,
     VirtualHostError,
 )
-from labkit.lab import virtual_host
+from labkit.experiments import virtual_host
 from labkit.ledger.task_identity import MessageIds
 
 DELETE_TIMEOUT = 15.0  # seconds that a queue without a leader has for electing one

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from labkit.base.log import ignoring
 from labkit.errors import BrokerError, ManagementError, QueueMissingError
-from labkit.lab.lab_session import LabSession
+from labkit.experiments.lab_session import LabSession
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.fate import Clues
 from labkit.loads import Load, LoadSampler, expected_loads, total

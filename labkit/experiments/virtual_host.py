@@ -12,7 +12,7 @@ from labkit.base.log import ignoring, logger
 from labkit.base.paths import state_directory
 from labkit.brokers.ownership import Ownership
 from labkit.errors import AccessRefusedError, ManagementError, UsageError
-from labkit.lab.stale_resources import may_be_alive, owner
+from labkit.experiments.stale_resources import may_be_alive, owner
 from labkit.management import Management
 
 OWNED = "of the lab in process "  # in the description, before what identifies the process

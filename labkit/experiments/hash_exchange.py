@@ -13,7 +13,7 @@ from pika.spec import Basic
 from labkit.base import checks
 from labkit.clients.intake import queue_names
 from labkit.errors import UsageError
-from labkit.lab.lab_session import LabSession
+from labkit.experiments.lab_session import LabSession
 
 EXCHANGE_TYPE = "x-consistent-hash"
 WEIGHT = "1"  # the binding key, which is a queue's share of the hash ring

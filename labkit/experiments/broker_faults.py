@@ -13,8 +13,8 @@ from labkit.base import checks
 from labkit.base.progress import latest_only
 from labkit.brokers.connection import connect
 from labkit.errors import BrokerError, PortTakenError
-from labkit.lab.lab_session import LabSession
-from labkit.lab.lanes import Lanes
+from labkit.experiments.lab_session import LabSession
+from labkit.experiments.lanes import Lanes
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
 from labkit.management.api_objects import short_node_name

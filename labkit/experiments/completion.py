@@ -13,11 +13,11 @@ from labkit.base.progress import waiting
 from labkit.base.waiting import POLL_INTERVAL
 from labkit.base.words import plural
 from labkit.errors import BrokerError, QueueMissingError, WaitTimeoutError
-from labkit.lab.experiment import Experiment
-from labkit.lab.fault_schedule import faults_that_hit
-from labkit.lab.lab_session import LabSession
-from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
-from labkit.lab.stalls import Stall, describe_holders, describe_loop
+from labkit.experiments.experiment import Experiment
+from labkit.experiments.fault_schedule import faults_that_hit
+from labkit.experiments.lab_session import LabSession
+from labkit.experiments.missing_tasks import METRICS_POLL_INTERVAL
+from labkit.experiments.stalls import Stall, describe_holders, describe_loop
 from labkit.ledger.lab_actions import Action
 from labkit.loads import Loads
 from labkit.programs.suspicions import show_warning
