@@ -4,21 +4,23 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
 from labkit.base import checks
+from labkit.base.redaction import Command
 from labkit.base.words import split_words
 from labkit.compare.fault_injection.fault_clock import check_broker_fault
 from labkit.compare.preparation.planning import ANNOUNCED_FROM, ComparisonPlan, defaults_of, plan_comparison
 from labkit.compare.racing.measurement import measure
-from labkit.compare.racing.race import Race, RaceObserver
-from labkit.compare.racing.worker_pool import WorkerKind, WorkerPool, check_kind, check_plan
+from labkit.compare.racing.race import Race, RaceHost, RaceObserver
+from labkit.compare.racing.worker_kinds import WorkerKind, check_kind, check_plan
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.compare.strategies.strategy import Strategy, checked_strategies
 from labkit.compare.turns import ONLY_THREADS_RACE, check_room, connection_obstacle
 from labkit.errors import UsageError
+from labkit.experiments import hash_exchange
 from labkit.experiments.fault_schedule import Fault
+from labkit.experiments.workspace import Workspace
 from labkit.faults import JOIN
-from labkit.lab import Lab
 from labkit.programs.program_lookup import command_line
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.tasks import Task
@@ -28,7 +30,7 @@ __all__ = ["compare", "file_names", "measure", "save"]
 
 @checks.known_settings()
 def compare(
-    lab: Lab | WorkerPool,
+    lab: RaceHost,
     strategies: Iterable[Strategy | str] | None = None,
     workload: Iterable[Task | float] | None = None,
     workers: int | Sequence[float] | None = None,
@@ -54,17 +56,26 @@ def compare(
 ) -> Comparison:
     """Race several strategies on the same tasks in ``lab``, and return the results.
 
-    This is the function behind ``Lab.compare``, which documents the arguments. Here, ``lab`` may also be a
-    ``WorkerPool``, which then takes the place of ``worker_kind`` and ``command``.
+    This is the function behind ``Lab.compare``, which documents the arguments.
 
     Raises:
         UsageError: A setting is invalid or misspelled, or a strategy can't be used here.
         WaitTimeoutError: A run didn't finish in time.
     """
     strategies = checked_strategies(defaults_of(scenario).strategies if strategies is None else strategies)
-    pool = lab if isinstance(lab, WorkerPool) else _pool(lab, worker_kind, command, strategies)
-    if seconds_per_dot is None and (scenario is None or pool.kind == "command"):
-        seconds_per_dot = pool.seconds_per_dot
+    workspace = lab.workspace
+    observers = [*observers, *lab.race_observers]
+    if worker_kind is None:
+        worker_kind = "command" if command else "threads"
+    check_kind(worker_kind, command, strategies)
+    if all(strategy.command for strategy in strategies):
+        worker_kind, command = "command", strategies[0].command
+    command = Command(command)
+    if seconds_per_dot is None and worker_kind == "command":
+        # The lab doesn't know how long a command takes for a task, so there is no ideal time to compare with.
+        seconds_per_dot = 0.0
+    elif seconds_per_dot is None and scenario is None:
+        seconds_per_dot = workspace.seconds_per_dot
     if timeout is not None:
         checks.seconds("timeout", timeout)
     plan = plan_comparison(
@@ -83,39 +94,30 @@ def compare(
         repeat=repeat,
         speed_up=speed_up,
         baseline=baseline,
-        broker=BrokerFeatures(pool.lab.version, pool.lab.has_hash_exchange),
-        obstacle=_obstacle(pool),
+        broker=BrokerFeatures(workspace.session.version, hash_exchange.is_available(workspace.session)),
+        obstacle=_obstacle(worker_kind, observers),
     )
-    warnings = check_plan(plan, pool.kind, pool.command)
+    plan = replace(plan, worker_kind=worker_kind, command=command, loads=loads, timeout=timeout)
+    warnings = check_plan(plan, worker_kind, command)
     for strategy in strategies:
-        if strategy.command or pool.kind == "command":
-            command_line(split_words(strategy.command or pool.command), ())  # refuses a missing program
-    if pool.kind == "threads":
+        if strategy.command or worker_kind == "command":
+            command_line(split_words(strategy.command or command), ())  # refuses a missing program
+    if worker_kind == "threads":
         check_room(max(len(entry.speeds) for entry in plan.entries), plan.latency)
     for fault in plan.faults:
-        check_broker_fault(pool.lab, fault.kind)
+        check_broker_fault(workspace, fault.kind)
     if plan.races and in_turn is None:
-        plan = _within_connection_limit(plan, pool.lab)
-    all_observers = [*observers, *pool.lab.race_observers]
+        plan = _within_connection_limit(plan, workspace)
     for warning in warnings:
         on_progress(warning)
     if plan.shortage:
         on_progress(plan.shortage)
-    if plan.is_too_long and pool.kind != "command":
+    if plan.is_too_long and worker_kind != "command":
         on_progress(f"{plan} {_model_offer(plan)}")
     elif plan.seconds >= ANNOUNCED_FROM:
         on_progress(str(plan))
-    rounds = [Race(pool, plan, all_observers, loads=loads, timeout=timeout).run() for _ in range(plan.repeat)]
+    rounds = [Race(workspace, plan, observers).run() for _ in range(plan.repeat)]
     return Comparison(tuple(max(results, key=_rank) for results in zip(*rounds, strict=True)))
-
-
-def _pool(lab: Lab, kind: str | None, command: str, strategies: Sequence[Strategy]) -> WorkerPool:
-    if kind is None:
-        kind = "command" if command else "threads"
-    check_kind(kind, command, strategies)
-    if all(strategy.command for strategy in strategies):
-        return WorkerPool(lab, "command", strategies[0].command)
-    return WorkerPool(lab, kind, command)
 
 
 def _model_offer(plan: ComparisonPlan) -> str:
@@ -130,19 +132,19 @@ def _model_offer(plan: ComparisonPlan) -> str:
     )
 
 
-def _obstacle(pool: WorkerPool) -> str:
+def _obstacle(worker_kind: str, observers: Sequence[RaceObserver]) -> str:
     """Return why strategies can't run at the same time with these workers; "" if they can."""
-    if pool.kind != "threads":
+    if worker_kind != "threads":
         return ONLY_THREADS_RACE
-    if pool.lab.follows_one_experiment:
-        return "a scheduled fault or a custom view can follow only one run at a time"
+    if any(observer.needs_turns for observer in observers):
+        return "a custom view can follow only one run at a time"
     return ""
 
 
-def _within_connection_limit(plan: ComparisonPlan, lab: Lab) -> ComparisonPlan:
+def _within_connection_limit(plan: ComparisonPlan, workspace: Workspace) -> ComparisonPlan:
     """Return the plan, with the strategies taking turns if the broker allows too few connections for a race."""
     joins = sum(fault.what == JOIN for fault in plan.faults)
-    reason = connection_obstacle(lab.management, [len(entry.speeds) + joins for entry in plan.entries])
+    reason = connection_obstacle(workspace.management, [len(entry.speeds) + joins for entry in plan.entries])
     return replace(plan, races=False, reason_for_turns=reason) if reason else plan
 
 

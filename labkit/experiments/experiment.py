@@ -185,7 +185,7 @@ class Experiment:
                 wanted.append(role["name"] or f"worker-{number}")
             for name, role in zip(self.programs.claim_names(wanted), roles, strict=True):
                 own = {**settings, **role, "name": name}
-                if own["ledger"] is None:
+                if own.get("ledger") is None:
                     own["ledger"] = self.ledger
                 route = self._parameters(name, latency, polled_queue, parameters)
                 started.append(Worker(route, queues, **own))
@@ -343,8 +343,8 @@ class Experiment:
         number = len(self.producers) + 1
         name = "producer" if number == 1 else f"producer-{number}"
         with self._adding_clients():
-            check = partial(self._check_route, self._vhost_of(parameters), settings["exchange"])
-            if callable(choose := settings["routes"]):
+            check = partial(self._check_route, self._vhost_of(parameters), settings.get("exchange", ""))
+            if callable(choose := settings.get("routes")):
                 settings = {**settings, "routes": lambda task: check(choose(task))}
             parameters = parameters or self._session.parameters(name)
             producer = Producer(

@@ -61,6 +61,10 @@ class Fault:
         """What is known about this kind of fault. Raises ``UsageError`` if there is no such kind."""
         return fault_named(self.what)
 
+    def hits(self, strategy: int | None) -> bool:
+        """Return True if the fault is meant for the strategy at this position, from 1. None stands for all of them."""
+        return True
+
     def problem(self) -> str:
         """Return advice on how to fix the fault if it is invalid, or an empty string if it is valid."""
         if find_fault(self.what) is None:
@@ -77,12 +81,45 @@ class Fault:
         return f"{phrase} after {self.after:g} s"
 
 
+@dataclass(frozen=True)
+class ScheduledFault(Fault):
+    """A ``Fault`` that can be limited to one strategy, or left for you to end with a button.
+
+    In either case, the strategies run one after another.
+
+    Attributes:
+        what: The kind of fault. See ``Fault``.
+        worker: The name of the affected worker, if the fault needs one.
+        after: When to inject the fault, in seconds after the first task.
+        which: The position of the affected strategy, starting at 1, or None for all strategies.
+    """
+
+    which: int | None = None
+
+    def hits(self, strategy: int | None) -> bool:
+        """Return True if the fault is meant for the strategy at this position, from 1. None stands for all of them."""
+        return self.which in (None, strategy)
+
+    def plain(self) -> Fault:
+        """Return the equivalent ``Fault``, without ``which``."""
+        return Fault(self.what, self.worker, self.after)
+
+
 def never_ends(fault: Fault, faults: Sequence[Fault]) -> bool:
     """Return True if this fault makes a worker hold its tasks, and none of the ``faults`` ends that later."""
     return fault.what in ENDED_BY and not any(
         other.what in ENDED_BY[fault.what] and other.worker == fault.worker and other.after > fault.after
         for other in faults
     )
+
+
+def fault_obstacle(faults: Sequence[Fault]) -> str:
+    """Return why these faults keep the strategies from racing, or "" if they don't."""
+    if not all(fault.hits(None) for fault in faults):
+        return "a fault is scheduled for only one strategy"
+    if any(never_ends(fault, faults) for fault in faults):
+        return "a worker is scheduled to pause until you resume it"
+    return ""
 
 
 def checked_schedule(
@@ -100,7 +137,11 @@ def checked_schedule(
         if problem := fault.problem():
             raise checks.refused("A fault", fault, problem)
     for fault in given:
-        if never_ends(fault, given):
+        if isinstance(fault, ScheduledFault):
+            if fault.which not in (None, *range(1, len(teams) + 1)):
+                what = f"A fault is scheduled for strategy {fault.which}, which doesn't exist."
+                raise UsageError(what, field="faults")
+        elif never_ends(fault, given):
             stuck = "pause and never resume" if fault.what == "pause" else "lose its network for good"
             endings = listed([f'"{name}"' for name in ENDED_BY[fault.what]], "or")
             raise UsageError(
@@ -108,19 +149,24 @@ def checked_schedule(
                 do=f"Schedule a later {endings} for {fault.worker}.",
                 field="faults",
             )
-    joined = 0
     ordered = sorted(given, key=lambda fault: fault.after)
+    for position, (label, names) in enumerate(teams, 1):
+        _check_workers([fault for fault in ordered if fault.hits(position)], label, names)
+    return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
+
+
+def _check_workers(ordered: Sequence[Fault], label: str, names: Sequence[str]) -> None:
+    """Raise UsageError if a fault is for a worker that this strategy won't have by then."""
+    joined = 0
     for fault in ordered:
         joined += fault.what == JOIN
-        for label, names in teams if fault.kind.needs_worker else ():
-            numbered = [f"worker-{number}" for number in range(1, len(names) + joined + 1)]
-            if fault.worker not in (*names, *numbered):
-                raise UsageError(
-                    f"A fault is scheduled for {fault.worker}, but {label!r} has no such worker.",
-                    do=f"Use {some(names)}." if len(names) == 1 else f"Its workers are {some(names)}.",
-                    field="faults",
-                )
-    return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
+        numbered = [f"worker-{number}" for number in range(1, len(names) + joined + 1)]
+        if fault.kind.needs_worker and fault.worker not in (*names, *numbered):
+            raise UsageError(
+                f"A fault is scheduled for {fault.worker}, but {label!r} has no such worker.",
+                do=f"Use {some(names)}." if len(names) == 1 else f"Its workers are {some(names)}.",
+                field="faults",
+            )
 
 
 def _lost_connection(run: Run, worker: str | None, since: float) -> bool:

@@ -1,6 +1,5 @@
 """Lanes: experiments that run at the same time in one lab, each on queues of its own."""
 
-import contextlib
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from itertools import count
@@ -84,32 +83,28 @@ class LaneSession(LabSession):
 
 
 class HasExperiment(Protocol):
-    """The methods of ``Lab`` that are used here."""
+    """What is used here of a ``Workspace``."""
 
     @property
     def ledger(self) -> Ledger: ...
 
-    def cancel(self) -> None: ...
 
-    def close(self) -> None: ...
-
-
-class Lanes[LabType: HasExperiment]:
+class Lanes[Lane: HasExperiment]:
     """The open lanes of a lab. The lab and its lanes share this object, and any thread may use it."""
 
-    def __init__(self, lab: LabType, session: LabSession) -> None:
+    def __init__(self, lab: Lane, session: LabSession) -> None:
         self._lab = lab
         self._session = session
-        self._open: dict[str, tuple[LabType, LaneSession]] = {}  # by name
+        self._open: dict[str, tuple[Lane, LaneSession]] = {}  # by name
         self._used_names: set[str] = set()
         self._channels = SharedListing[Channel]()  # every lane's sampler needs the same listing
         self._lock = threading.Lock()
 
-    def __iter__(self) -> Iterator[LabType]:
+    def __iter__(self) -> Iterator[Lane]:
         with self._lock:
             return iter([lane for lane, _ in self._open.values()])
 
-    def open(self, name: str, create: Callable[[LaneSession], LabType]) -> LabType:
+    def open(self, name: str, create: Callable[[LaneSession], Lane]) -> Lane:
         """Return the lane that ``create`` makes from a new session. UsageError if the name can't be used."""
         if SEPARATOR in checks.text("The lane name", name):
             raise UsageError(
@@ -137,22 +132,10 @@ class Lanes[LabType: HasExperiment]:
         with self._lock:
             return next(name for number in count(1) if (name := f"{stem}-{number}") not in self._used_names)
 
-    def discard(self, lane: LabType) -> None:
+    def discard(self, lane: Lane) -> None:
         """Forget a lane that has been closed."""
         with self._lock:
             self._open = {name: entry for name, entry in self._open.items() if entry[0] is not lane}
-
-    def cancel(self) -> None:
-        """Raise CancelledError in the threads that use the lanes."""
-        for lane in self:
-            lane.cancel()
-
-    def close(self) -> None:
-        """Cancel and close all lanes; an error in one doesn't keep the others open."""
-        self.cancel()
-        with contextlib.ExitStack() as cleanup:
-            for lane in self:
-                cleanup.callback(lane.close)
 
     def ledgers(self) -> list[Ledger]:
         """Return the ledgers of the lab and all lanes: a broker outage affects every one of them."""

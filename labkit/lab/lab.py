@@ -1,20 +1,14 @@
 """The ``Lab`` class, the facade through which notebooks and scripts run experiments.
 
-This file holds the public signatures and their documentation. The work is done elsewhere:
-
-- ``lab_session`` connects to the broker, names queues and deletes them at the end.
-- ``experiment`` starts workers, producers and programs, and ``completion`` decides when they are done.
-- ``lanes`` runs several experiments at the same time, and ``lab_tap`` is a proxy for any other AMQP client.
-- ``broker_faults`` restarts and kills the broker, and ``accounts`` creates users and virtual hosts.
+This file holds the public signatures and their documentation. Each method checks its arguments, and hands the work to
+the lab's ``Workspace`` in ``labkit.experiments``, or to ``labkit.compare``.
 """
 
 import contextlib
-import copy
-import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from ssl import SSLContext
-from typing import Any
+from typing import Any, cast
 
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
@@ -28,39 +22,39 @@ from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
 from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError
-from labkit.errors import LabError, UsageError
-from labkit.experiments import accounts, broker_faults, completion, hash_exchange, retry_queues
-from labkit.experiments.experiment import Experiment
+from labkit.errors import LabError
+from labkit.experiments import accounts, broker_faults, hash_exchange, retry_queues
 from labkit.experiments.fault_schedule import Fault
 from labkit.experiments.lab_session import LabSession, check_lesson_name, valid_queue_name
-from labkit.experiments.lanes import SEPARATOR, Lanes
-from labkit.experiments.open_taps import OpenTaps
-from labkit.experiments.worker_roles import roles
+from labkit.experiments.workspace import WORKERS_TIMEOUT, Workspace
 from labkit.lab import notebook_setup, open_labs
 from labkit.lab.open_labs import abandon_if_interrupted, sigint_masked
 from labkit.lab.restoring import restore_at_exit, start_found_nodes
 from labkit.ledger import Ledger
 from labkit.loads import Sample
-from labkit.management.api_objects import Queue, QueueType
+from labkit.management.api_objects import QueueType
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import CONSUMERS_TIMEOUT
-from labkit.programs.programs_by_name import ProgramsByName
 from labkit.results.one_run.run import Run
 from labkit.tasks import Task
 from labkit.tasks.handlers import HANDLERS, Handler
-lazy from labkit.compare import Comparison, Race, RaceObserver, Scenario, Strategy
-lazy from labkit.compare.racing.worker_pool import WorkerKind
+lazy from labkit.compare import Comparison, Race, RaceObserver, Scenario, Strategy, compare
+lazy from labkit.compare.racing.worker_kinds import WorkerKind
 lazy from labkit.compare.scenarios import Focus
 lazy from labkit.experiments.lab_tap import LabTap
 
-WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name
 # For the lab's own tools, and for single lessons
 _SPECIALIZED = {
-    "abandon", "active", "at_end", "begin", "cancel", "delete_queues", "follows_one_experiment", "has_hash_exchange",
-    "hash_exchange", "injected_faults", "kill_node", "lane", "lane_name", "lesson", "name", "policy", "progress",
-    "race", "race_observers", "replay", "retries", "samples", "taps", "user", "version", "vhost",
+    "abandon", "active", "at_end", "begin", "cancel", "delete_queues", "has_hash_exchange", "hash_exchange",
+    "injected_faults", "kill_node", "lane", "lane_name", "lesson", "name", "policy", "progress", "race",
+    "race_observers", "replay", "retries", "samples", "taps", "user", "version", "vhost", "workspace",
 }  # fmt: skip
+
+
+def _arguments(method_locals: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a method's arguments by name. Pass ``locals()`` before the method has any variables of its own."""
+    return {name: value for name, value in method_locals.items() if name != "self"}
 
 
 class Lab:
@@ -86,7 +80,6 @@ class Lab:
     Attributes:
         broker: The broker, with connection details that point to the lab's own virtual host.
         management: A client for the management API.
-        race: The ``Race`` that ``compare`` is running at the moment, or None.
 
     Raises:
         UsageError: An argument is invalid.
@@ -123,29 +116,39 @@ class Lab:
         how_to_stop = notebook_setup.how_to_stop(broker)
         if nodes:
             restore_at_exit(broker, open_labs.close_all)
-        self.lesson = lesson
-        self.seconds_per_dot = seconds_per_dot
-        self.progress = progress
-        self.race_observers: list[RaceObserver] = []  # they follow every comparison
-        self.follows_one_experiment = 0  # how many views and scheduled faults need strategies to run in turn
         with waiting("Starting RabbitMQ", shown=progress):
-            self._use_session(LabSession(lesson, broker, on_progress))
-        self._lanes = Lanes(self, self._session)
+            session = LabSession(lesson, broker, on_progress)
+        self._use(Workspace(session, seconds_per_dot, progress=progress), race_observers=[])
         open_labs.add(self)
         if how_to_stop:
             on_progress(how_to_stop)
         notebook_setup.mention_missing_extensions(lesson)
 
-    def _use_session(self, session: LabSession) -> None:
-        """Set up what a lab doesn't share with its lanes."""
-        self._session = session
-        self.broker = self._session.broker  # leads to the lab's own virtual host
-        self.race: Race | None = None
-        self._taps = OpenTaps()
-        self._begin_lock = threading.RLock()  # held while one experiment replaces another
-        self.management = self._session.management
-        self.management.tapped_name = self._taps.client_name
-        self._experiment = Experiment(self._session, self._taps)
+    def _use(self, workspace: Workspace, race_observers: list[RaceObserver]) -> None:
+        self.workspace = workspace
+        self.race_observers = race_observers  # they follow every comparison
+        self.lesson = workspace.session.lesson
+        self.broker = workspace.broker
+        self.management = workspace.management
+        self._session = workspace.session
+
+    @property
+    def seconds_per_dot(self) -> float:
+        """How long one dot takes, in seconds."""
+        return self.workspace.seconds_per_dot
+
+    @seconds_per_dot.setter
+    def seconds_per_dot(self, seconds: float) -> None:
+        self.workspace.seconds_per_dot = seconds
+
+    @property
+    def progress(self) -> bool:
+        """Whether slow steps show a progress line."""
+        return self.workspace.progress
+
+    @progress.setter
+    def progress(self, shown: bool) -> None:
+        self.workspace.progress = shown
 
     # --- lanes ------------------------------------------------------------------------------
 
@@ -165,30 +168,14 @@ class Lab:
         Raises:
             UsageError: A lane with this name is already open, or you passed a name and this lab is itself a lane.
         """
-        if self.lane_name and name is not None:
-            raise UsageError(
-                f"Lane {self.lane_name!r} can't have lanes.",
-                do="Open the new lane on the parent lab instead.",
-            )
-        self._session.raise_if_cancelled()
-
-        def create(session: LabSession) -> Lab:
-            lane = copy.copy(self)
-            lane.progress = False  # several lanes would overwrite each other's line
-            lane._use_session(session)
-            return lane
-
-        if name is None:
-            name = self._lanes.unused_name(self.lane_name or "lane")
-        lane = self._lanes.open(name, create)
-        if tapped and not lane._taps.borrow_from(self._taps):
-            lane.tap()
+        lane = object.__new__(type(self))
+        lane._use(self.workspace.lane(name, tapped=tapped), self.race_observers)
         return lane
 
     @property
     def lane_name(self) -> str:
         """The name of this lane, or an empty string if this lab isn't a lane."""
-        return self._session.prefix.removesuffix(SEPARATOR)
+        return self.workspace.lane_name
 
     # --- the broker -------------------------------------------------------------------------
 
@@ -237,9 +224,7 @@ class Lab:
             WaitTimeoutError: The broker wasn't back in time.
             PortTakenError: The broker came back on different ports, because another program took one of its ports.
         """
-        with waiting("Restarting RabbitMQ", shown=self.progress):
-            self._experiment.missing.record_unroutable()
-            return broker_faults.restart(self._session, self._lanes, timeout)
+        return self.workspace.restart_broker(timeout)
 
     @abandon_if_interrupted
     def kill_broker(self, timeout: float | None = None) -> float:
@@ -248,9 +233,7 @@ class Lab:
         This first waits until the newest queue is three seconds old, because RabbitMQ can lose a queue that was
         declared more recently. Remote brokers, ``timeout`` and errors are handled as in ``restart_broker``.
         """
-        with waiting("Killing RabbitMQ and starting it again", shown=self.progress):
-            self._experiment.missing.record_unroutable()
-            return broker_faults.kill(self._session, self._lanes, timeout)
+        return self.workspace.kill_broker(timeout)
 
     @abandon_if_interrupted
     def kill_node(self, node: str) -> None:
@@ -261,7 +244,7 @@ class Lab:
         Raises:
             UsageError: There is no node with this name.
         """
-        broker_faults.kill_node(self._session, self._lanes, node)
+        broker_faults.kill_node(self._session, self.workspace.lanes, node)
 
     # --- queues -----------------------------------------------------------------------------
 
@@ -297,17 +280,7 @@ class Lab:
             checks.mapping("arguments", arguments)
         arguments = {"x-queue-type": type, **(arguments or {})}  # a virtual host may have another default
         full_name = self._session.full_name(name) if prefixed else valid_queue_name(name)
-        return self._declare(full_name, arguments, durable=durable)
-
-    def _declare(self, name: str, arguments: dict[str, Any], *, durable: bool = True) -> str:
-        self._session.raise_if_cancelled()
-        if name in self._experiment.queues:
-            self.begin()
-        self._session.declare(name, arguments, durable=durable)
-        queue = Queue(name, str(arguments["x-queue-type"]), durable, arguments)
-        self._experiment.use(name, fresh=True, delays=queue.delays)
-        self._experiment.ledger.routing.add_queue(queue)
-        return name
+        return self.workspace.declare(full_name, arguments, durable=durable)
 
     def name(self, name: str) -> str:
         """Reserve a name for a queue or an exchange that your own code declares, and return the full name.
@@ -365,7 +338,7 @@ class Lab:
         Returns:
             A ``Retries`` object to pass to ``workers`` as ``retries=``.
         """
-        return retry_queues.declare(self._session, self._declare, queue, delays, limit)
+        return retry_queues.declare(self._session, self.workspace.declare, queue, delays, limit)
 
     @abandon_if_interrupted
     def replay(self, parked: str, to: str) -> int:
@@ -376,7 +349,7 @@ class Lab:
         Raises:
             QueueMissingError: One of the queues doesn't exist.
         """
-        return self._experiment.replay(parked, to)
+        return self.workspace.experiment.replay(parked, to)
 
     @abandon_if_interrupted
     def policy(self, name: str, queue: str, definition: Mapping[str, object]) -> str:
@@ -398,7 +371,7 @@ class Lab:
         """
         self._session.set_policy(name, queue, definition)
         self.wait(lambda: self.management.policy_of(queue) == name, f"the policy {name!r} to take effect")
-        for tap in self._taps:
+        for tap in self.workspace.taps:
             tap.update_topology()
         return name
 
@@ -555,36 +528,10 @@ class Lab:
             BrokerError: A worker can't consume, for example because the queue is missing or access was refused.
             WaitTimeoutError: The workers didn't subscribe in time.
         """
-        settings = {
-            "prefetch": prefetch,
-            "ack": ack,
-            "ack_when": ack_when,
-            "on_error": on_error,
-            "own_thread": own_thread,
-            "reconnect": reconnect,
-            "concurrency": concurrency,
-            "queue_settings": queue_settings,
-            "seconds_per_dot": self.seconds_per_dot if seconds_per_dot is None else seconds_per_dot,
-            "handlers": handlers,
-            "retries": retries,
-            "dead_letters": dead_letters,
-            "dead_letter_queue": dead_letter_queue,
-            "poll_interval": poll_interval,
-            "crash_in": crash_in,
-            "crash_when": crash_when,
-            "listener": listener,
-            "on_event": on_event,
-            "ledger": ledger,
-        }
-        return self._experiment.add_workers(
-            queue,
-            roles(count, names, speed, priority, self._experiment.programs.used_names),
-            settings,
-            latency=latency,
-            loads=loads,
-            timeout=timeout,
-            parameters=parameters,
-        )
+        arguments = _arguments(locals())
+        if seconds_per_dot is None:
+            arguments["seconds_per_dot"] = self.seconds_per_dot
+        return self.workspace.workers(**arguments)
 
     @abandon_if_interrupted
     @checks.known_settings()
@@ -658,7 +605,7 @@ class Lab:
             "seconds_per_dot": self.seconds_per_dot if seconds_per_dot is None else seconds_per_dot,
         }
         with waiting("Starting the workers", shown=self.progress):
-            return self._experiment.add_processes(
+            return self.workspace.experiment.add_processes(
                 count, queue, settings, names=names, loads=loads, timeout=timeout, parameters=parameters
             )
 
@@ -714,7 +661,7 @@ class Lab:
             BrokenProgramError: ``diagnose`` found a bug that keeps the program from subscribing.
         """
         with waiting("Starting the program", shown=self.progress):
-            return self._experiment.add_programs(
+            return self.workspace.experiment.add_programs(
                 command,
                 count,
                 arguments=arguments,
@@ -786,7 +733,7 @@ class Lab:
             "mandatory": mandatory,
             "reconnect": reconnect,
         }
-        return self._experiment.add_producer(
+        return self.workspace.experiment.add_producer(
             queue, workload, parameters, settings, wait=wait, timeout=timeout
         )
 
@@ -824,17 +771,7 @@ class Lab:
         Raises:
             PortTakenError: The port is in use.
         """
-        tap = self._taps.open(
-            self._session,
-            self.ledger,
-            port=port,
-            loads=loads,
-            concurrency=concurrency,
-            certificate=certificate,
-            on_bytes=on_bytes,
-        )
-        self._experiment.measure_taps()
-        return tap
+        return self.workspace.tap(**_arguments(locals()))
 
     # --- the experiment ---------------------------------------------------------------------
 
@@ -953,32 +890,12 @@ class Lab:
             >>> [(result.name, result.done) for result in comparison]
             [('round-robin', 4), ('prefetch 1', 4)]
         """
-        from labkit.compare import compare  # that package builds on this one; this method is only a shortcut
+        return compare(self, **_arguments(locals()))
 
-        return compare(
-            self,
-            strategies,
-            workload,
-            workers,
-            scenario=scenario,
-            speeds=speeds,
-            names=names,
-            seconds_per_dot=seconds_per_dot,
-            latency=latency,
-            faults=faults,
-            focus=focus,
-            title=title,
-            in_turn=in_turn,
-            repeat=repeat,
-            timeout=timeout,
-            loads=loads,
-            speed_up=speed_up,
-            baseline=baseline,
-            worker_kind=worker_kind,
-            command=command,
-            observers=observers,
-            on_progress=on_progress,
-        )
+    @property
+    def race(self) -> Race | None:
+        """The ``Race`` that ``compare`` is running at the moment, or None."""
+        return cast("Race | None", self.workspace.guest)
 
     @abandon_if_interrupted
     @checks.known_settings()
@@ -1006,23 +923,7 @@ class Lab:
                 line that each one is running. The workers keep running.
             CancelledError: Another thread ended the experiment, for example because a cell was interrupted.
         """
-        experiment = self._experiment
-        try:
-            run = completion.finish(
-                self._session,
-                experiment,
-                name,
-                timeout,
-                progress=self.progress,
-                seconds_per_dot=self.seconds_per_dot,
-            )
-            experiment.raise_if_abandoned()
-        finally:
-            # Also if an ``at_end`` callback raised: a stopped experiment cannot be continued.
-            if experiment.stopped and not experiment.abandoned:
-                self._experiment = Experiment(self._session, self._taps)
-                self._experiment.previous_programs = dict(experiment.programs.by_name)
-        return run
+        return self.workspace.finish(name, timeout)
 
     @abandon_if_interrupted
     def wait(self, condition: Callable[[], object], description: str, timeout: float = 30) -> None:
@@ -1041,23 +942,14 @@ class Lab:
         """
         checks.function("The condition", condition)
         with waiting(f"Waiting for {description}", shown=self.progress):
-            self._experiment.wait_until(condition, description, timeout)
+            self.workspace.experiment.wait_until(condition, description, timeout)
 
     def begin(self) -> None:
         """Stop the current experiment and begin a new one, with an empty ledger and no workers or lanes.
 
         Queues keep their messages.
         """
-        self._cancel_race()
-        with self._begin_lock:  # the thread that gets CancelledError closes the lab meanwhile
-            self._experiment.abandoned = True  # a thread that waits in ``finish`` gets CancelledError
-            try:
-                with contextlib.ExitStack() as cleanup:
-                    cleanup.callback(self._experiment.stop)
-                    if not self.lane_name:
-                        self._lanes.close()
-            finally:
-                self._experiment = Experiment(self._session, self._taps)
+        self.workspace.begin()
 
     def at_end(self, callback: Callable[[], object]) -> None:
         """Register a function to call when the current experiment ends, for whatever reason.
@@ -1065,17 +957,17 @@ class Lab:
         If the function raises an exception, the lab finishes cleaning up, and the call that ended the experiment then
         raises that exception.
         """
-        self._experiment.at_end.callback(checks.function("The callback", callback))
+        self.workspace.at_end(checks.function("The callback", callback))
 
     @property
     def ledger(self) -> Ledger:
         """The record of what has happened to every task in the current experiment."""
-        return self._experiment.ledger
+        return self.workspace.ledger
 
     @property
     def injected_faults(self) -> list[Fault]:
         """The faults that a schedule or a button has injected into the current experiment, oldest first."""
-        return self._experiment.faults
+        return self.workspace.experiment.faults
 
     @property
     def active(self) -> list[Worker]:
@@ -1083,10 +975,7 @@ class Lab:
 
         If the lab has no workers of its own, this lists the workers of its lanes, in the order the lanes were opened.
         """
-        workers = self._experiment.workers  # not a copy: callers add workers that they have started
-        if workers or self.lane_name:
-            return workers
-        return [worker for lane in self._lanes for worker in lane.active] or workers
+        return self.workspace.active
 
     @property
     def programs(self) -> dict[str, Program]:
@@ -1096,23 +985,17 @@ class Lab:
         built-in worker returns that worker, so ``lab.programs["Ben"].kill()`` works for either kind. After ``finish``,
         ``lab.programs["Ada"].output`` keeps working until you start another program or worker.
         """
-        programs = self._experiment.programs.by_name
-        if programs:
-            return programs
-        lanes = () if self.lane_name else self._lanes
-        programs_of_lanes = {name: program for lane in lanes for name, program in lane.programs.items()}
-        return ProgramsByName(programs_of_lanes, self.active, self._experiment.previous_programs)
+        return self.workspace.programs
 
     @property
     def taps(self) -> list[LabTap]:
         """The open taps, oldest first."""
-        return self._taps
+        return self.workspace.taps
 
     @property
     def samples(self) -> list[Sample]:
         """The samples of the broker's metrics taken so far in this experiment, oldest first."""
-        sampler = self._experiment.sampler
-        return sampler.samples if sampler is not None else []
+        return self.workspace.samples
 
     # --- cleanup ----------------------------------------------------------------------------
 
@@ -1120,31 +1003,21 @@ class Lab:
         """End the experiment and empty its queues, as an interrupt does. If the broker is down, restart it."""
         # An interrupt is not answered with another error.
         with sigint_masked(), ignoring(LabError):
-            queues = self._experiment.queues
+            queues = self.workspace.experiment.queues
             try:
                 self.begin()
             finally:
                 if self.broker.can_restart and not self.broker.running():
                     open_labs.wait_for_shutdown_request()
                     self.broker.start(on_progress=self._session.say)
-                # Purging while another thread closes the lab would re-create its virtual host.
-                with self._begin_lock:
-                    self._session.purge(queues)
+                self.workspace.purge(queues)
 
     def cancel(self) -> None:
         """Cancel whatever another thread is doing with this lab, and return immediately.
 
         That thread gets a ``CancelledError``, either right away or at its next step, and must then close the lab.
         """
-        self._session.cancel()
-        self._experiment.cancel()
-        self._cancel_race()
-        if not self.lane_name:
-            self._lanes.cancel()
-
-    def _cancel_race(self) -> None:
-        if (race := self.race) is not None:
-            race.cancel()
+        self.workspace.cancel()
 
     def delete_queues(self) -> None:
         """Delete all of this lab's queues, exchanges and policies."""
@@ -1157,25 +1030,12 @@ class Lab:
         ``at_end`` callback, the remaining steps still run, and the error is raised afterward.
         """
         open_labs.discard(self)
-        self.ledger.record_cleanup()
-        if self.lane_name:
-            self.cancel()  # its own thread must not start anything more
-        # An ExitStack runs these in reverse order.
-        with contextlib.ExitStack() as cleanup:
-            cleanup.callback(self._release_broker)
-            cleanup.callback(self.begin)
-            self._taps.give_back()
-            for tap in self._taps:
-                cleanup.callback(tap.close)
-
-    def _release_broker(self) -> None:
-        # Before the nodes start, which takes longer than Jupyter waits for a kernel to exit.
-        with self._begin_lock:
-            self._session.close()
-        if self.lane_name:
-            self._lanes.discard(self)
-        elif start_found_nodes(self.broker):
-            self._session.close()  # in case all of them were down
+        try:
+            # Before the nodes start, which takes longer than Jupyter waits for a kernel to exit.
+            self.workspace.close()
+        finally:
+            if not self.lane_name and start_found_nodes(self.broker):
+                self.workspace.close_session()  # in case all of them were down
 
     def __dir__(self) -> list[str]:
         """Offer the names that experiments use for tab completion. The others work all the same."""

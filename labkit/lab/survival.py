@@ -162,7 +162,7 @@ def count(lab: Lab, queues: Iterable[str]) -> Census:
     for name in queues:
         queue = lab.management.queue(name)
         # If a program has declared the queue, ``Lab.finish`` wouldn't otherwise count it.
-        lab._experiment.use(name)
+        lab.workspace.experiment.use(name)
         kinds[name] = "quorum" if queue.type == "quorum" else f"{_durability(queue.durable)} classic"
         messages[name] = _count_by_kind(lab, name) or Counter()
     return Census(kinds, messages, lab.ledger)
@@ -390,7 +390,7 @@ def fetch(
         ForeignQueueError: The lab didn't create the queue.
         WaitTimeoutError: The queue couldn't be read within ``timeout`` seconds, for example because it has no leader.
     """
-    lab._session.check_ours(queue)
+    lab.workspace.session.check_ours(queue)
     found: list[Fetched] = []
     deadline = time.monotonic() + timeout
     while True:

@@ -70,7 +70,7 @@ class Buttons:
         if race is not None or self._lab is None:
             return None if race is None else race.clock
         if self._own_clock is None or not self._own_clock.unfinished_runs():
-            self._own_clock = FaultClock(self._lab, [FaultInjector(self._lab)])
+            self._own_clock = FaultClock(self._lab.workspace, [FaultInjector(self._lab.workspace)])
         return self._own_clock
 
     def refresh(self) -> None:

@@ -7,8 +7,9 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from labkit.base import checks
-from labkit.compare import Race
+from labkit.compare import Lane, Race, RaceObserver
 from labkit.errors import UsageError
+from labkit.experiments.workspace import Workspace
 from labkit.lab import Lab
 from labkit.ledger import Ledger
 from labkit.live import display
@@ -43,6 +44,21 @@ class _LabRaces(Races):
         ledger = self._lab.ledger
         self.left_over = ledger if ledger.task_ids() else Ledger()
         super().race_ends(race)
+
+
+class _Turns(RaceObserver):
+    """Finds the lane whose turn it is, for a screen that can't show races."""
+
+    needs_turns = True
+
+    def __init__(self) -> None:
+        self.workspace: Workspace | None = None
+
+    def lane_begins(self, lane: Lane) -> None:
+        self.workspace = lane.workspace
+
+    def race_ends(self, race: Race) -> None:
+        self.workspace = None
 
 
 class Watch:
@@ -86,14 +102,15 @@ class Watch:
         self._lab, self._follow = lab, follow
         chosen = offered(lab, faults)
         self.buttons = Buttons(chosen, lab=lab)
-        self._shows_races = screen is None
         self._races = _LabRaces(lab, chosen)
+        self._turns = _Turns()
+        self._observer = self._races if screen is None else self._turns
         self._screen = screen or display.choose_view()
         self._fps = min(fps, TERMINAL_FPS) if isinstance(self._screen, display.TerminalView) else fps
         self._screen.press = self._press
         self._targets_updated = 0.0
         self._film = Film()
-        self._begin(self._current_lab())
+        self._begin(self._current_workspace())
         self._follower.read()
         # What the lab had before this view. If that is all an experiment has, it isn't worth replaying.
         self._inherited: object = self._activity()
@@ -103,22 +120,16 @@ class Watch:
         with _lock:
             views, bars = _open.get(lab, (0, lab.progress))
             _open[lab], lab.progress = (views + 1, bars), False
-            if self._shows_races:
-                lab.race_observers.append(self._races)
-            else:
-                lab.follows_one_experiment += 1
+            lab.race_observers.append(self._observer)
         self._thread.start()
 
-    def _current_lab(self) -> Lab:
-        """Return the lab to show. For a screen that can't show races, that is the lane whose turn it is."""
-        race = None if self._shows_races else self._lab.race
-        lanes: list[Lab] = [] if race is None else [lane.lab for lane in race.lanes if lane.lab is not None]
-        return lanes[-1] if lanes else self._lab
+    def _current_workspace(self) -> Workspace:
+        return self._turns.workspace or self._lab.workspace
 
-    def _begin(self, lab: Lab) -> None:
+    def _begin(self, workspace: Workspace) -> None:
         """Start showing the current experiment of the lab or one of its lanes."""
-        self._shown_lab = lab
-        self._follower = LabFollower(lab)
+        self._shown = workspace
+        self._follower = LabFollower(workspace)
         self._ledger = self._screen.ledger = self._follower.ledger
         self._state = self._follower.state
         self._sample: Sample | None = None  # the broker's latest metrics
@@ -144,11 +155,11 @@ class Watch:
         if self._races.pending:
             self._update_race()
             return
-        if self._current_lab().ledger is not self._ledger and not self._next_experiment():
+        if self._current_workspace().ledger is not self._ledger and not self._next_experiment():
             return
         if self._ended:
             return
-        if samples := self._shown_lab.samples:
+        if samples := self._shown.samples:
             self._sample = samples[-1]
         if time.monotonic() - self._targets_updated > TARGETS_INTERVAL:
             self.buttons.refresh()
@@ -182,22 +193,22 @@ class Watch:
 
     def _next_experiment(self) -> bool:
         """Show the result of the experiment that has ended; return True once the next one is shown instead."""
-        lab = self._current_lab()
+        workspace = self._current_workspace()
         if not self._ended:
             self._follower.read()
             if self._activity() == self._inherited and (self._follow or not self._state.event_count):
                 self._film = Film()
                 self._inherited = (0, 0, 0)
-                self._begin(lab)
+                self._begin(workspace)
                 return True
             self._draw_result()
         if not self._follow:
             self._stopping.set()
             return False
-        if lab.ledger.first_task_time() is None and not lab.ledger.task_ids():
+        if workspace.ledger.first_task_time() is None and not workspace.ledger.task_ids():
             return False
         self._inherited = None
-        self._begin(lab)
+        self._begin(workspace)
         self._follower.read()
         self._draw()
         return True
@@ -251,10 +262,7 @@ class Watch:
                 _open[self._lab] = views - 1, bars
             else:
                 self._lab.progress = bars
-            if self._shows_races:
-                self._lab.race_observers.remove(self._races)
-            else:
-                self._lab.follows_one_experiment -= 1
+            self._lab.race_observers.remove(self._observer)
         try:
             if self.problem is not None:  # so that nobody takes it for the current state
                 caption = f"The picture stopped updating because of an error: {self.problem!r}"
@@ -263,7 +271,7 @@ class Watch:
             else:
                 while self._races.pending:
                     self._update_race(last=True)
-                if self._follow and self._current_lab().ledger is not self._ledger:
+                if self._follow and self._current_workspace().ledger is not self._ledger:
                     self._next_experiment()  # it may have begun since the last scene
                 if not self._ended:
                     self._draw_result()

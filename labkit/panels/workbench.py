@@ -135,7 +135,9 @@ class Workbench(threading.Thread):
         )
         open_labs.discard(self._lab)  # only this thread may end its experiment or delete its queue
         self.can_restart = self._lab.broker.can_restart
-        if not self._lab._session.vhost.is_own:  # other people's panels may be in the same virtual host
+        if (
+            not self._lab.workspace.session.vhost.is_own
+        ):  # other people's panels may be in the same virtual host
             self.queue = f"{QUEUE}-{secrets.token_hex(2)}"
         cleanup.callback(self._stop_parts)
         self._declare()

@@ -7,11 +7,9 @@ page. ``Playground`` runs the same comparisons from code.
 from collections.abc import Iterable
 
 from labkit.compare import Scenario, Strategy, load_course
-from labkit.compare.racing.worker_pool import WorkerPool as WorkerPool
 from labkit.errors import UsageError
+from labkit.experiments.fault_schedule import ScheduledFault
 from labkit.playground.playground import Playground
-from labkit.playground.scheduled_fault import ScheduledFault
-from labkit.playground.scheduled_fault import happen as happen
 from labkit.playground.settings import Settings
 
 __all__ = ["ScheduledFault", "Playground", "Settings", "show"]

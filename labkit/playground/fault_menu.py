@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from labkit.compare.fault_injection.fault_targets import THREAD_ACTIONS
-from labkit.compare.racing.worker_pool import fault_refusal
+from labkit.compare.racing.worker_kinds import fault_refusal
 from labkit.faults import FAULTS, JOIN, find_fault
 
 PROMINENT = ("crash", "pause", "slow down", JOIN, "cut")  # these get a button of their own during a run

@@ -12,11 +12,11 @@ from labkit.compare import SCENARIOS, ComparisonPlan, Strategy
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import UsageError
+from labkit.experiments.fault_schedule import ScheduledFault
 from labkit.faults import JOIN, WORKER_FAULTS
 from labkit.playground.limits import MAX_WORKERS
 from labkit.playground.model_offer import ModelOffer, offer_for
 from labkit.playground.picks import Picks
-from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.settings import MAX_SIMULATED_WORKERS, Settings, worker_kinds
 from labkit.playground.workload import COSTS, FILE, SPEED_UP, keep_upload
 from labkit.results.phrases import quoted

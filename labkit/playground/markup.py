@@ -8,7 +8,7 @@ import jinja2
 
 from labkit.base.words import duration
 from labkit.compare import SCENARIOS
-from labkit.compare.racing.worker_pool import WORKER_KINDS
+from labkit.compare.racing.worker_kinds import WORKER_KINDS
 from labkit.compare.scenarios import is_built_in
 from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details

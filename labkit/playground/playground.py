@@ -15,12 +15,13 @@ from labkit.compare import Comparison, Race, RaceObserver, Strategy
 from labkit.compare.prediction import predicted
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import CancelledError, LabError, UsageError
+from labkit.experiments.fault_schedule import ScheduledFault
+from labkit.experiments.workspace import Workspace
 from labkit.faults import JOIN
 from labkit.lab import Lab
 from labkit.live import Playback, Watch
 from labkit.playground import saved_comparison
 from labkit.playground.saved_comparison import SavedComparison
-from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.session import RaceSession
 from labkit.playground.settings import Settings
 
@@ -213,25 +214,28 @@ class Playground:
 
     # --- faults ------------------------------------------------------------------------------
 
-    def _labs(self) -> list[Lab]:
+    def _lanes(self) -> list[Workspace]:
         session = self._session
-        return session.labs() if session else []
+        return session.running_lanes() if session else []
 
     @property
     def workers(self) -> list[str]:
         """The names of the workers, including any that joined later. Available even before the run starts."""
         settings = self.last_settings if self.running and self.last_settings else self.settings
         joined = [
-            fault.worker or "" for lab in self._labs() for fault in lab.injected_faults if fault.what == JOIN
+            fault.worker or ""
+            for lane in self._lanes()
+            for fault in lane.experiment.faults
+            if fault.what == JOIN
         ]
         return sorted({*settings.workers, *joined}, key=natural)
 
     def paused(self, worker: str) -> bool:
         """Return True if the worker with this name is paused."""
-        for lab in self._labs():
-            if worker in lab.programs and lab.programs[worker].state == "frozen":
+        for lane in self._lanes():
+            if worker in lane.programs and lane.programs[worker].state == "frozen":
                 return True
-            if any(thread.name == worker and thread.paused for thread in lab.active):
+            if any(thread.name == worker and thread.paused for thread in lane.active):
                 return True
         return False
 

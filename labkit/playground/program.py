@@ -3,36 +3,25 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labkit.compare import Strategy
+from labkit.compare import Fault, Strategy
 from labkit.compare.course_file import course_behind
 from labkit.compare.scenarios import is_built_in
 from labkit.compare.strategies.pika_lines import literal
-from labkit.playground.scheduled_fault import ScheduledFault
+from labkit.experiments.fault_schedule import ScheduledFault
 
 INDENT = "    "
 
 
-def program(
-    strategies: Sequence[Strategy],
-    workload: str,
-    arguments: Mapping[str, Any],
-    *,
-    scheduled_faults: Sequence[ScheduledFault],
-) -> str:
+def program(strategies: Sequence[Strategy], workload: str, arguments: Mapping[str, Any]) -> str:
     """Return the program's source code.
 
     ``workload`` is a Python expression, or "" for a scenario's tasks, and ``arguments`` are those of ``compare``.
-    ``scheduled_faults`` are injected with ``happen``.
     """
-    lines = [*_imports(workload, arguments, scheduled_faults), *_course(strategies, arguments)]
+    lines = [*_imports(workload, arguments), *_course(strategies, arguments)]
     lines += ["", 'lab = Lab("playground")']
     lines += _definitions(strategies, workload)
     passed = _passed(workload, arguments)
-    contexts = ["live.watch(lab)", *(fault.code() for fault in scheduled_faults)]
-    if scheduled_faults:
-        lines += ["with (", *(f"{INDENT}{context}," for context in contexts), "):"]
-    else:
-        lines.append(f"with {', '.join(contexts)}:")
+    lines.append("with live.watch(lab):")
     lines += [f"{INDENT}results = lab.compare(", *(f"{2 * INDENT}{code}," for code in passed), f"{INDENT})"]
     return "\n".join([*lines, "print(results)", "charts.comparison(results)", ""])
 
@@ -80,15 +69,12 @@ def _passed(workload: str, arguments: Mapping[str, Any]) -> list[str]:
     return [*positional, *(f"{name}={_value(name, value)}" for name, value in arguments.items())]
 
 
-def _imports(
-    workload: str,
-    arguments: Mapping[str, Any],
-    scheduled_faults: Sequence[ScheduledFault],
-) -> list[str]:
+def _imports(workload: str, arguments: Mapping[str, Any]) -> list[str]:
+    fault_types = set(map(type, arguments.get("faults", ())))
     is_used = {
         "labkit": {"Lab": True, "Strategy": True, "charts": True, "live": True, "tasks": bool(workload)},
-        "labkit.compare": {"Fault": bool(arguments.get("faults"))},
-        "labkit.playground": {"happen": bool(scheduled_faults)},
+        "labkit.compare": {"Fault": Fault in fault_types},
+        "labkit.playground": {"ScheduledFault": ScheduledFault in fault_types},
     }
     lines = []
     for module, candidates in is_used.items():
@@ -99,6 +85,15 @@ def _imports(
 
 def _value(name: str, value: Any) -> str:
     if name == "faults":
-        faults = [ScheduledFault(fault.what, fault.worker, fault.after) for fault in value]
-        return f"[{', '.join(f'Fault({fault.arguments()})' for fault in faults)}]"
+        return f"[{', '.join(map(_fault, value))}]"
     return literal(value)
+
+
+def _fault(fault: Fault) -> str:
+    arguments = [literal(fault.what)]
+    if fault.worker:
+        arguments.append(literal(fault.worker))
+    arguments.append(f"after={fault.after:g}")
+    if isinstance(fault, ScheduledFault) and fault.which:
+        arguments.append(f"which={fault.which}")
+    return f"{type(fault).__name__}({', '.join(arguments)})"

@@ -10,8 +10,8 @@ from labkit.base.user_files import folder_to_read
 from labkit.compare import Comparison, Result, Strategy, measure
 from labkit.compare.saving import save_with
 from labkit.errors import SavedRunError
+from labkit.experiments.fault_schedule import ScheduledFault
 from labkit.playground import folder_upgrade
-from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.settings import Settings
 from labkit.results.comparisons.comparison_folder import PROGRAM_FILE, SETTINGS_FILE, SNAPSHOT, listed_runs
 from labkit.results.one_run.run import Run

@@ -1,15 +1,15 @@
 """Run one comparison in an open lab, and inject faults into it by hand."""
 
-import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any
 
 from labkit.compare import Comparison, Fault, Lane, Race, RaceObserver
 from labkit.errors import UsageError
+from labkit.experiments.fault_schedule import ScheduledFault
+from labkit.experiments.workspace import Workspace
 from labkit.faults import JOIN, fault_named
 from labkit.lab import Lab
 from labkit.playground.limits import MAX_RUN_SECONDS
-from labkit.playground.scheduled_fault import ScheduledFault, happen
 from labkit.playground.settings import Settings, check_join
 
 RUN_TIMEOUT = 2 * MAX_RUN_SECONDS  # generous, because a worker may be paused by hand
@@ -32,16 +32,13 @@ class RaceSession(RaceObserver):
         settings = self._settings
         tasks = settings._compare_tasks()
         arguments: dict[str, Any] = settings._compare_arguments() | {"timeout": RUN_TIMEOUT}
-        with contextlib.ExitStack() as scheduled:
-            for fault in settings.faults_for_happen():
-                scheduled.enter_context(happen(self.lab, **vars(fault)))
-            self.lab.compare(
-                settings.runnable_strategies(),
-                tasks,
-                **arguments,
-                observers=[self, *observers],
-                on_progress=lambda _: None,
-            )
+        self.lab.compare(
+            settings.runnable_strategies(),
+            tasks,
+            **arguments,
+            observers=[self, *observers],
+            on_progress=lambda _: None,
+        )
 
     @property
     def results(self) -> Comparison | None:
@@ -64,14 +61,14 @@ class RaceSession(RaceObserver):
 
     # --- faults ------------------------------------------------------------------------------
 
-    def labs(self) -> list[Lab]:
-        """Return the lab of each strategy that is running."""
-        return [lane.lab for lane in self.race.lanes if lane.running] if self.race else []
+    def running_lanes(self) -> list[Workspace]:
+        """Return the workspace of each strategy that is running."""
+        return [lane.workspace for lane in self.race.lanes if lane.running] if self.race else []
 
     def seconds_since_start(self) -> float | None:
         """Return the time since the first task of the running strategies; None while a fault can't hit them."""
         clock = self.race.clock if self.race else None
-        seconds = clock.elapsed() if clock is not None and self.labs() else None
+        seconds = clock.elapsed() if clock is not None and self.running_lanes() else None
         return seconds if seconds is not None and seconds >= FIRST_TASK_DELAY else None
 
     def inject(self, what: str, worker: str | None, *, repeat: bool) -> ScheduledFault:

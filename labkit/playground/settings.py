@@ -10,19 +10,15 @@ from labkit.base.redaction import Command
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.preparation.planning import MAX_LATENCY, checked_focus
 from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
-from labkit.compare.racing.worker_pool import (
-    ONLY_THREADS_RACE,
-    USE_THREADS,
-    check_kind,
-    check_plan,
-    fault_refusal,
-)
+from labkit.compare.racing.worker_kinds import check_kind, check_plan, fault_refusal
 from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.strategy import with_settings
+from labkit.compare.support.checking import USE_THREADS
+from labkit.compare.turns import ONLY_THREADS_RACE
 from labkit.errors import SavedRunError, UsageError
-from labkit.experiments.fault_schedule import never_ends
+from labkit.experiments.fault_schedule import ScheduledFault, never_ends
 from labkit.faults import JOIN
 from labkit.playground.limits import (
     MAX_REPLAYED_TASKS,
@@ -33,7 +29,6 @@ from labkit.playground.limits import (
     check_length,
 )
 from labkit.playground.program import program, simulating_program
-from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.workload import FILE, Workload
 from labkit.programs.program_launcher import MAX_PROGRAMS
 from labkit.tasks import WORKLOADS, Task
@@ -180,18 +175,15 @@ class Settings:
         """Return True if a scaler decides the number of workers for at least one strategy."""
         return any(isinstance(strategy, Autoscale) for strategy in self.strategies)
 
-    def faults_for_happen(self) -> list[ScheduledFault]:
-        """Return the faults that need ``happen`` because ``compare`` can't inject them.
-
-        These are faults that target a single strategy, and those that you have to end with a button.
-        """
+    def _compare_faults(self) -> list[Fault]:
+        """Return plain faults, except for those that hit a single strategy or that you have to end with a button."""
         # Threads have no button that ends a silence.
         manual = ("pause",) if "threads" in self._worker_kinds() else ("pause", "silence")
-        return [
-            fault
-            for fault in self.faults
-            if fault.which is not None or (fault.what in manual and never_ends(fault, self.faults))
-        ]
+        faults: list[Fault] = []
+        for fault in self.faults:
+            needs_button = fault.what in manual and never_ends(fault, self.faults)
+            faults.append(fault if fault.which is not None or needs_button else fault.plain())
+        return faults
 
     def arguments(self) -> dict[str, Any]:
         """Return the keyword arguments for ``compare``, other than the strategies and the tasks.
@@ -199,8 +191,7 @@ class Settings:
         Values that the scenario already supplies are omitted.
         """
         scenario = self.source.scenario
-        for_happen = self.faults_for_happen()
-        faults = [fault.plain() for fault in self.faults if fault not in for_happen]
+        faults = self._compare_faults()
         arguments: dict[str, Any] = {}
         if scenario is None or tuple(self.speeds) != scenario.speeds:
             if set(self.speeds) == {1}:
@@ -277,12 +268,7 @@ class Settings:
         if self.workload == FILE and self._worker_kinds() == {"command"}:
             # ``compare`` gets no pace with which to convert the file's seconds to dots.
             workload += f".tasks(seconds_per_dot={self.seconds_per_dot!r})"
-        return program(
-            self.runnable_strategies(),
-            workload,
-            settings._compare_arguments(),
-            scheduled_faults=settings.faults_for_happen(),
-        )
+        return program(self.runnable_strategies(), workload, settings._compare_arguments())
 
     # --- checking ----------------------------------------------------------------------------
 
@@ -371,13 +357,7 @@ class Settings:
             raise UsageError(f"{name}: {problem}", field=name)
 
     def _plan(self, broker: BrokerFeatures | None) -> ComparisonPlan:
-        obstacle = ""
-        if self.worker_kind != "threads":
-            obstacle = ONLY_THREADS_RACE
-        elif any(fault.which is not None for fault in self.faults):
-            obstacle = "a fault is scheduled for only one strategy"
-        elif self.faults_for_happen():
-            obstacle = "a worker is scheduled to pause until you resume it"
+        obstacle = "" if self.worker_kind == "threads" else ONLY_THREADS_RACE
         tasks = self._compare_tasks()
         return plan_comparison(
             self.runnable_strategies(),
@@ -448,20 +428,12 @@ class Settings:
             labels.add(strategy.label)
 
     def _check_fault(self, fault: ScheduledFault) -> None:
-        if fault.which is not None and not 1 <= fault.which <= len(self.strategies):
-            what = f"A fault is scheduled for strategy {fault.which}, which doesn't exist."
-            raise UsageError(what, field="scheduled_faults")
         for kind in sorted(self._worker_kinds()):
             if (error := fault_refusal(fault.kind, kind)) is not None:
                 raise UsageError(error.what, do=error.do, field="scheduled_faults")
         for number, strategy in enumerate(self.strategies, 1):
-            if fault.what == JOIN and fault.which in (None, number):
+            if fault.what == JOIN and fault.hits(number):
                 check_join(strategy)
-        joins = sum(other.what == JOIN for other in self.faults)
-        workers = [f"worker-{number}" for number in range(1, len(self.workers) + joins + 1)]
-        if fault in self.faults_for_happen() and fault.kind.needs_worker and fault.worker not in workers:
-            what = f"A fault is scheduled for {fault.worker}, but the last worker is {workers[-1]}."
-            raise UsageError(what, field="scheduled_faults")
 
     # --- as a file ---------------------------------------------------------------------------
 

@@ -6,7 +6,7 @@ import pytest
 
 from labkit.compare import Strategy
 from labkit.compare.racing.own_command import command_words
-from labkit.compare.racing.worker_pool import check_kind
+from labkit.compare.racing.worker_kinds import check_kind
 from labkit.compare.strategies.parameters import with_settings
 from labkit.errors import UsageError
 

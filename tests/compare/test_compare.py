@@ -3,6 +3,7 @@
 import contextlib
 import time
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import numpy as np
 import pika.exceptions
@@ -22,7 +23,8 @@ untimed = settings(deadline=None)  # the machine may be busy
 SECONDS_PER_DOT = 0.02  # in the shared lab
 # It has what it takes to plan a comparison, but can't run one.
 NO_LAB = SimpleNamespace(
-    seconds_per_dot=0.1, version=None, has_hash_exchange=False, follows_one_experiment=True, race_observers=()
+    workspace=SimpleNamespace(seconds_per_dot=0.1, session=MagicMock(version=None)),
+    race_observers=[SimpleNamespace(needs_turns=True)],
 )
 
 

@@ -15,7 +15,7 @@ from labkit.clients import Retries
 from labkit.clients.worker_settings import WorkerSettings, options
 from labkit.compare import Fault, plan_comparison, simulate, study
 from labkit.compare.racing.own_command import UNSEEN_STARTS, command_words, early_acks, mismatches
-from labkit.compare.racing.worker_pool import check_plan
+from labkit.compare.racing.worker_kinds import check_plan
 from labkit.compare.strategies import support_table as table
 from labkit.compare.strategies.strategy import (
     UndefinedStrategy,
@@ -249,7 +249,7 @@ def test_a_command_is_warned_about_a_missing_placeholder_and_json_bodies():
 
 
 def test_a_missing_program_is_refused_before_any_strategy_runs(lab, monkeypatch):
-    monkeypatch.setattr(lab, "lane", lambda **_: pytest.fail("A strategy began."))
+    monkeypatch.setattr(lab.workspace, "lane", lambda **_: pytest.fail("A strategy began."))
     with pytest.raises(UsageError, match="no-such-program"):
         lab.compare(["prefetch", "command=no-such-program"], [1])
 

@@ -136,8 +136,8 @@ def test_a_record_with_more_waiting_tasks_than_the_broker_has_does_not_add_up(la
     with lab.channel() as channel:
         assert channel.basic_get(queue, auto_ack=True)[0]
     # The fault: the lab does not notice that the message is gone.
-    monkeypatch.setattr(lab._experiment.missing, "settled", lambda missing: True)
-    monkeypatch.setattr(lab._experiment.missing, "record", lambda *_: None)
+    monkeypatch.setattr(lab.workspace.experiment.missing, "settled", lambda missing: True)
+    monkeypatch.setattr(lab.workspace.experiment.missing, "record", lambda *_: None)
     monkeypatch.setattr(final_depths, "REQUEUE_TIMEOUT", 0)
     counts = lab.finish().counts
     assert not counts.adds_up
@@ -159,7 +159,7 @@ def test_a_record_that_could_not_be_checked_does_not_add_up(lab, monkeypatch):
 
     lab.queue("work")
     with monkeypatch.context() as patch:
-        patch.setattr(lab._session, "depth", no_answer)
+        patch.setattr(lab.workspace.session, "depth", no_answer)
         counts = lab.finish().counts
     assert not counts.adds_up
     assert counts.problems == ("RabbitMQ did not report the depth of queue 'work'",)

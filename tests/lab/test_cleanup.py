@@ -14,7 +14,7 @@ def fail():
 def test_close_releases_everything_and_then_raises_the_error(broker):
     lab = Lab("cleanup", broker=broker, progress=False)
     (worker,) = lab.workers(1, lab.queue("work"), latency=0.001, loads=False)
-    proxies = [lab.tap(), *lab._experiment._latency_proxies.values()]
+    proxies = [lab.tap(), *lab.workspace.experiment._latency_proxies.values()]
     called = []
     lab.at_end(lambda: called.append("registered first"))
     lab.at_end(fail)

@@ -316,7 +316,7 @@ def test_the_acks_of_a_worker_that_retries_are_not_taken_for_another_consumers(l
     queue = lab.queue("work")
     retries = lab.retries(queue, delays=(600,))
     (worker,) = lab.workers(1, queue, handlers={"dots": fail}, retries=retries, loads=False)
-    missing = MissingTasks(lab._session, lab.ledger, [queue], [worker])
+    missing = MissingTasks(lab.workspace.session, lab.ledger, [queue], [worker])
     missing.begin(queue, fresh=True)
     lab.publish(queue, tasks.equal(2, 0))
     until(lambda: lab.management.queue(queue).acknowledged == 2, "the broker to count the acknowledgements")

@@ -253,7 +253,7 @@ def test_the_lab_deletes_what_a_lane_could_not(own_user, monkeypatch):
     with Lab("guest", broker=own_user, progress=False) as lab:
         with lab.lane("unlucky") as lane:
             lane.queue("jobs")
-            monkeypatch.setattr(lane._session, "delete", refuse)
+            monkeypatch.setattr(lane.workspace.session, "delete", refuse)
         assert "unlucky/jobs" in queue_names(lab)
     with management.of(own_user) as api:
         assert api.queues("unlucky/") == []

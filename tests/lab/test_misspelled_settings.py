@@ -47,7 +47,7 @@ def test_a_misspelled_setting_is_refused_with_a_suggestion(shared_lab, call, typ
         call(shared_lab, **{typo: 1})
     assert isinstance(caught.value, TypeError)
     assert caught.value.field == typo
-    assert shared_lab._experiment.queues == []
+    assert shared_lab.workspace.experiment.queues == []
 
 
 def test_a_setting_that_resembles_none_gets_the_list_of_settings():

@@ -13,6 +13,7 @@ from labkit.clients import Producer, Worker, WorkerSettings
 from labkit.clients.worker_settings import options
 from labkit.compare import compare
 from labkit.experiments.experiment import Experiment
+from labkit.experiments.workspace import Workspace
 
 pytestmark = pytest.mark.quick
 
@@ -54,8 +55,9 @@ def markers(function):
 def stub_lab():
     """A lab without a broker, whose experiment only records how it is called."""
     lab = Lab.__new__(Lab)
+    lab.workspace = Workspace.__new__(Workspace)
     lab.progress = False
-    lab._experiment = Mock(spec=Experiment, programs=Mock(used_names=set()))
+    lab.workspace.experiment = Mock(spec=Experiment, programs=Mock(used_names=set()))
     lab.finish = Mock()
     return lab
 
@@ -78,26 +80,26 @@ def test_a_worker_passes_on_every_setting(monkeypatch):
 def test_workers_passes_on_every_setting(stub_lab):
     settings = markers(Lab.workers)
     stub_lab.workers(1, "tasks", **settings)
-    _, (role,), shared = stub_lab._experiment.add_workers.call_args.args
+    _, (role,), shared = stub_lab.workspace.experiment.add_workers.call_args.args
     assert shared | role == settings | {"name": None}
 
 
 def test_processes_passes_on_every_setting(stub_lab):
     settings = markers(Lab.processes)
     stub_lab.processes(1, "tasks", **settings)
-    assert stub_lab._experiment.add_processes.call_args.args[-1] == settings
+    assert stub_lab.workspace.experiment.add_processes.call_args.args[-1] == settings
 
 
 @pytest.mark.parametrize("method", [Lab.publish, Lab.run], ids=["publish", "run"])
 def test_publishing_passes_on_every_setting(stub_lab, method):
     settings = markers(method)
     method(stub_lab, queue="tasks", workload=[], **settings)
-    assert stub_lab._experiment.add_producer.call_args.args[-1] == settings
+    assert stub_lab.workspace.experiment.add_producer.call_args.args[-1] == settings
 
 
 def test_compare_passes_on_every_setting(stub_lab, monkeypatch):
     owner = Mock()
-    monkeypatch.setattr("labkit.compare.compare", owner)
+    monkeypatch.setattr("labkit.lab.lab.compare", owner)
     settings = markers(Lab.compare)
     stub_lab.compare(**settings)
     passed = inspect.signature(compare).bind(*owner.call_args.args, **owner.call_args.kwargs)

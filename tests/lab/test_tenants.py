@@ -54,7 +54,7 @@ def test_users_and_virtual_hosts_are_deleted_with_the_lesson(broker, lab):
 def test_creating_users_without_the_administrator_tag_is_refused_with_the_reason(lab, monkeypatch):
     login = lab.user("reader", lab.broker.vhost, read=".*", password="sesame", tag="management")
     with Management(lab.broker.management_url, login.credentials.username, "sesame") as reader:
-        monkeypatch.setattr(lab._session, "management", reader)
+        monkeypatch.setattr(lab.workspace.session, "management", reader)
         with pytest.raises(AccessRefusedError, match="isn't allowed to create users") as caught:
             lab.user("another", lab.broker.vhost)
     assert "administrator" in caught.value.do

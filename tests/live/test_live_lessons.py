@@ -186,7 +186,7 @@ def test_a_report_is_read_when_the_workers_prompt_interrupts_it(lab, tmp_path, p
     path.write_text(f"print({''.join(pieces)!r}, end=''); input()", encoding="utf-8")
     (ada,) = lab.program(path, names=["Ada"])
     until(lambda: ada.output.endswith("sent b'email 1'\n"), "Ada's output")
-    observer = LabObserver(lab)
+    observer = LabObserver(lab.workspace)
     observer.read_output()
     reports = observations_of(observer.ledger).reports
     assert [(report.verb, report.body) for report in reports] == [

@@ -22,12 +22,11 @@ from labkit import management, tasks
 from labkit.bench import hands_on
 from labkit.commands.compare import playground_command as command
 from labkit.commands.lessons import jupyter_servers
-from labkit.compare import SCENARIOS, Strategy
+from labkit.compare import SCENARIOS, Strategy, plan_comparison
 from labkit.compare.fault_injection.lane_faults import LaneInjector
 from labkit.errors import SavedRunError, UsageError
-from labkit.lab import Lab
 from labkit.ledger import Kind
-from labkit.playground import Playground, ScheduledFault, Settings, happen
+from labkit.playground import Playground, ScheduledFault, Settings
 from labkit.playground.page import Page
 
 TIMEOUT = 90  # seconds, generous for a busy machine
@@ -128,35 +127,36 @@ def test_no_worker_can_be_added_to_a_race_with_a_scaler(playground):
     assert playground.injected_faults == ()
 
 
-def test_a_fault_can_be_scheduled_for_one_run(broker):
-    with Lab("happen", broker=broker, seconds_per_dot=0.05, progress=False) as lab:
-        with pytest.raises(UsageError):
-            happen(lab, "dance")
-        strategies = [Strategy(), Strategy(speeds=(1.0, CRAWLING))]
-        with ThreadPoolExecutor(1) as pool, happen(lab, "pause", "worker-2", after=0.1, which=2) as pause:
-            future = pool.submit(lab.compare, strategies, tasks.equal(10, cost=2), timeout=TIMEOUT)
-            until(
-                lambda: any(worker.paused for worker in lab.active) or future.done(),
-                "the pause in the second run",
-            )
-            lab.active[1].speed = 1.0
-            with happen(lab, "resume", "worker-2", after=0):
-                results = future.result()
+def test_a_fault_can_be_scheduled_for_one_run_and_ended_by_hand(lab):
+    strategies = [Strategy(), Strategy(speeds=(1.0, CRAWLING))]
+    settings = {"seconds_per_dot": 0.05, "timeout": TIMEOUT}
+    pause = ScheduledFault("pause", "worker-2", after=0.1, which=2)
+    with ThreadPoolExecutor(1) as pool:
+        future = pool.submit(lab.compare, strategies, tasks.equal(10, cost=2), faults=[pause], **settings)
+        until(
+            lambda: any(worker.paused for worker in lab.active) or future.done(),
+            "the pause in the second run",
+        )
+        lab.active[1].speed = 1.0
+        lab.race.inject("resume", "worker-2")
+        results = future.result()
     paused = [[event.worker for event in one.run.ledger.events({Kind.PAUSED})] for one in results]
     assert paused == [[], ["worker-2"]]
-    assert results.in_turn and lab.follows_one_experiment == 0
+    assert results.in_turn and lab.race is None
     assert [fault["what"] for fault in results[1].run.about["faults"]] == ["pause", "resume"]
-    assert pause.problem is None
 
 
-def test_a_fault_can_be_scheduled_for_an_experiment_of_your_own(lab):
-    with happen(lab, "kill", "Ada", after=0), happen(lab, "freeze", "Nobody", after=0) as missed:
-        queue = lab.queue("work")
-        lab.workers(2, queue, names=["Ada", "Ben"], speed=[CRAWLING / 100, 1], loads=False)
-        run = lab.run(tasks.equal(4), queue)
-        until(lambda: missed.problem, "the other fault to fail")
-    assert crashed(run.ledger) == ["Ada"] and len(run.ledger.finished_by("Ben")) == 4
-    assert [(fault["what"], fault["worker"]) for fault in run.about["faults"]] == [("crash", "Ada")]
+def test_a_fault_for_one_strategy_is_checked_against_that_strategy_alone():
+    strategies = [Strategy(), Strategy(workers=3)]
+
+    def plan(which):
+        return plan_comparison(strategies, [1], 2, faults=[ScheduledFault("crash", "worker-3", which=which)])
+
+    assert not plan(2).races
+    for which in (None, 0, 1, 3):
+        with pytest.raises(UsageError) as refusal:
+            plan(which)
+        assert refusal.value.field == "faults"
 
 
 def test_a_fault_button_hits_every_strategy_and_is_added_to_the_code(playground):
@@ -168,7 +168,7 @@ def test_a_fault_button_hits_every_strategy_and_is_added_to_the_code(playground)
     wait_until_tasks_are_done(playground)
     page.receive({"action": "fault", "value": "crash"})
     page.receive({"action": "fault", "value": "join"})
-    ledgers = [lab.ledger for lab in playground._labs()]
+    ledgers = [lane.ledger for lane in playground._lanes()]
     until(lambda: list(map(crashed, ledgers)) == [["worker-1"]] * 2, "worker-1 to crash in both strategies")
     until(lambda: "worker-3" in playground.workers, "a worker to join")
     page.receive({"action": "fault", "value": "slow down"})
@@ -185,7 +185,7 @@ def test_in_turn_a_fault_by_hand_is_repeated_for_the_later_strategies(playground
     playground.act("crash", "worker-1", repeat=True)
     playground.act("crash", "worker-2")  # this ends the first turn
     first, second = playground.race.lanes
-    until(lambda: second.running and crashed(second.lab.ledger), "the crash to be repeated")
+    until(lambda: second.running and crashed(second.workspace.ledger), "the crash to be repeated")
     until(lambda: second.faults and playground.is_processing, "the crash to be recorded")
     assert [fault.worker for fault in second.faults] == ["worker-1"]
     assert second.faults[0].after == pytest.approx(playground.injected_faults[0].after)

@@ -44,7 +44,8 @@ def test_the_program_and_the_saved_settings_describe_the_same_comparison(setting
 def test_a_pause_without_a_resume_is_left_for_the_user_to_end():
     pause = ScheduledFault("pause", "worker-1", 1)
     settings = Settings.for_scenario("uneven", scheduled_faults=(pause,))
-    assert settings.problems() == {} and settings.faults_for_happen() == [pause]
+    assert settings.problems() == {} and settings.plan().faults == (pause,)
+    assert not settings.plan().races
 
 
 def test_a_changed_scenario_says_so_in_its_title():

@@ -106,7 +106,7 @@ def test_an_ack_that_never_runs_does_not_hide_a_forgotten_one(lab, start, lines,
 )
 def test_a_program_with_a_thread_or_a_timer_may_still_acknowledge(lab, start, pending):
     program = start(f"{pending}\n{DEAD_BRANCH}")
-    probes = lab._experiment.programs.probes
+    probes = lab.workspace.experiment.programs.probes
     until(lambda: probes.position(program), "the probe's first look")
     assert not probes.stalled_programs()
     assert probes.error(program) is None

@@ -241,7 +241,10 @@ def test_an_explanation_mentions_what_was_unusual(lab, start):
         {"BODY": f"process(body)\n    {ACK}\n    {ACK}", "input()": "channel.basic_qos(0, 7)\ninput()"},
         ["Ada"],
     )
-    until(lambda: lab._experiment.programs.probes.position(lab.programs["Ada"]), "Ada to reach her last line")
+    until(
+        lambda: lab.workspace.experiment.programs.probes.position(lab.programs["Ada"]),
+        "Ada to reach her last line",
+    )
     publish(lab, ["send"])
     until(lab.ledger.closures, "RabbitMQ to close the channel")
     text = lab.finish(timeout=PATIENCE).explain()
@@ -390,7 +393,10 @@ def test_a_limit_on_another_channel_is_pointed_out(lab, start):
         {"BODY": ACK, "channel.basic_consume": "connection.channel().basic_qos(0, 4)\nchannel.basic_consume"},
         ["Ada"],
     )
-    until(lambda: lab._experiment.programs.probes.position(lab.programs["Ada"]), "Ada to reach her last line")
+    until(
+        lambda: lab.workspace.experiment.programs.probes.position(lab.programs["Ada"]),
+        "Ada to reach her last line",
+    )
     assert "`prefetch_count=4` had no effect" in lab.finish(timeout=PATIENCE).explain()
 
 

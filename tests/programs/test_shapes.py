@@ -270,7 +270,7 @@ def test_a_run_waits_for_a_worker_that_is_about_to_reconnect(lab, start):
 
 def test_a_run_waits_for_a_worker_that_is_between_two_polls(lab, start):
     ada = start(SHAPES["basic_get"].replace("sleep(0.05)", "sleep(2)"), BEHAVIORS["correct"], consumers=None)
-    until(lambda: lab._experiment.programs.probes.has_begun(ada), "the first poll")
+    until(lambda: lab.workspace.experiment.programs.probes.has_begun(ada), "the first poll")
     lab.publish("tasks", tasks.equal(2, cost=0))
     assert (lab.finish(timeout=PATIENCE).counts.done, logged()) == (2, 2)
 

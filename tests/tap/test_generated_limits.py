@@ -127,7 +127,7 @@ def check_loads(trial):
 
 @pytest.mark.parametrize("first", range(0, SEEDS, BATCH))
 def test_the_lab_knows_what_generated_programs_can_hold(lab, first):
-    applies_shared_limits = lab.broker.kind != "remote" and lab._session.version < (4, 3)
+    applies_shared_limits = lab.broker.kind != "remote" and lab.workspace.session.version < (4, 3)
     excuses = {"reused tag"} if applies_shared_limits else {"reused tag", "channel-wide limit"}
     outcomes = Counter()
     explained = 0

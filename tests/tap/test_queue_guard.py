@@ -125,7 +125,7 @@ def test_redeclaring_a_foreign_queue_is_an_error_only_if_the_arguments_differ(gu
         channel.queue_declare("orders", durable=True)
         with pytest.raises(ChannelClosedByBroker, match="404"):
             channel.basic_get("missing")
-        guest._session.ownership.raise_refusal()
+        guest.workspace.session.ownership.raise_refusal()
         with pytest.raises(ChannelClosedByBroker, match="406"):
             connection.channel().queue_declare("orders", durable=True, arguments={"x-max-length": 1})
     with pytest.raises(ForeignQueueError, match="'orders'"):

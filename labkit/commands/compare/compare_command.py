@@ -40,9 +40,9 @@ lazy from labkit.compare import Comparison, ComparisonPlan, Race, RaceObserver, 
 lazy from labkit.compare.prediction import predicted
 lazy from labkit.compare.preparation.planning import ANNOUNCED_FROM, defaults_of
 lazy from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
-lazy from labkit.compare.racing.worker_pool import ONLY_THREADS_RACE
 lazy from labkit.compare.saving import check_folder
 lazy from labkit.compare.strategies.scaling.strategy import Autoscale
+lazy from labkit.compare.turns import ONLY_THREADS_RACE
 lazy from labkit.tasks.reading.recorded import RecordedWorkload
 lazy from labkit.tools.plan.worker_counts import MAX_STAND_INS
 

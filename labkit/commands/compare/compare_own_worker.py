@@ -8,7 +8,7 @@ from typing import Any
 from labkit.errors import UsageError
 lazy from labkit.compare import ComparisonPlan
 lazy from labkit.compare.preparation.planning import defaults_of
-lazy from labkit.compare.racing.worker_pool import check_kind, check_plan
+lazy from labkit.compare.racing.worker_kinds import check_kind, check_plan
 lazy from labkit.tasks.patterns import pattern_of
 lazy from labkit.tasks.poisson_arrivals import POISSON
 lazy from labkit.tasks.reading.recorded import RecordedWorkload

@@ -9,8 +9,8 @@ from labkit.base.log import logger
 from labkit.compare.fault_injection.fault_targets import FaultInjector, FaultTarget, Outcome
 from labkit.errors import LabError, NotOurBrokerError, UsageError
 from labkit.experiments.fault_schedule import Fault
+from labkit.experiments.workspace import Workspace
 from labkit.faults import FaultKind, fault_named
-from labkit.lab import Lab
 
 START_POLL_INTERVAL = 0.002  # seconds
 
@@ -22,9 +22,9 @@ def nothing_running() -> UsageError:
     )
 
 
-def check_broker_fault(lab: Lab, kind: FaultKind) -> None:
+def check_broker_fault(workspace: Workspace, kind: FaultKind) -> None:
     """Raise NotOurBrokerError if this fault hits a broker that the lab doesn't control."""
-    if kind.target == "broker" and not lab.broker.can_restart:
+    if kind.target == "broker" and not workspace.broker.can_restart:
         raise NotOurBrokerError(
             "The lab can't restart or kill this broker.",
             do="Choose another fault, or unset LABKIT_AMQP_URL.",
@@ -34,8 +34,8 @@ def check_broker_fault(lab: Lab, kind: FaultKind) -> None:
 class FaultClock:
     """Injects faults into ``runs``, counting from the first task in any of them. Close it when the runs are over."""
 
-    def __init__(self, lab: Lab, runs: Sequence[FaultInjector]) -> None:
-        self._lab = lab
+    def __init__(self, workspace: Workspace, runs: Sequence[FaultInjector]) -> None:
+        self._workspace = workspace
         self._runs = runs
         self._over = threading.Event()
         self._lock = threading.Lock()
@@ -83,7 +83,7 @@ class FaultClock:
         if problem := fault.problem():
             raise checks.refused("The fault", what, problem)
         fault = Fault(what, fault.worker, round(self.elapsed() or 0.0, 1))
-        check_broker_fault(self._lab, kind)
+        check_broker_fault(self._workspace, kind)
         if kind.target == "broker" and self._broker_is_down.locked():
             raise UsageError("RabbitMQ is already restarting.", do="Wait until it's back up.")
         outcome = Outcome()
@@ -144,7 +144,8 @@ class FaultClock:
             report()
 
     def _hit_broker(self, fault: Fault, outcome: Outcome) -> None:
-        take_down = self._lab.restart_broker if fault.what == "restart broker" else self._lab.kill_broker
+        workspace = self._workspace
+        take_down = workspace.restart_broker if fault.what == "restart broker" else workspace.kill_broker
         with self._broker_is_down:
             try:
                 take_down()

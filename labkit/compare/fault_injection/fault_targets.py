@@ -9,8 +9,8 @@ from typing import Any
 from labkit.clients.worker import State, Worker
 from labkit.errors import LabError, UsageError
 from labkit.experiments.fault_schedule import Fault
+from labkit.experiments.workspace import Workspace
 from labkit.faults import BANDWIDTH, DELAY, FAULTS, JOIN, FaultKind
-from labkit.lab import Lab
 from labkit.programs.program import Program
 from labkit.tap import Tap
 
@@ -119,10 +119,10 @@ class FaultInjector:
         faults: The faults that have been injected.
     """
 
-    def __init__(self, lab: Lab) -> None:
-        self.faults = lab.injected_faults
-        self._lab = lab
-        self._ledger = lab.ledger
+    def __init__(self, workspace: Workspace) -> None:
+        self.faults = workspace.experiment.faults
+        self._workspace = workspace
+        self._ledger = workspace.ledger
 
     def elapsed(self) -> float | None:
         """Return the seconds since the first task, or None until there is one."""
@@ -131,7 +131,7 @@ class FaultInjector:
 
     def has_work_left(self) -> bool:
         """Return True while a fault can still make a difference."""
-        return self._lab.ledger is self._ledger
+        return self._workspace.ledger is self._ledger
 
     def expect(self, fault: Fault, outcome: Outcome) -> None:
         """Prepare for a fault that has been scheduled."""
@@ -139,10 +139,10 @@ class FaultInjector:
     def targets(self) -> dict[str, FaultTarget]:
         """Return the running workers and programs, and the connections through the lab's taps, by name."""
         programs = {
-            name: program for name, program in self._lab.programs.items() if program.exit_code is None
+            name: program for name, program in self._workspace.programs.items() if program.exit_code is None
         }
         targets = {}
-        for tap in list(self._lab.taps):
+        for tap in list(self._workspace.taps):
             for connection in tap.open:
                 name = connection.name
                 owners = (program for program in programs.values() if program.has_process(connection.pid))
@@ -151,7 +151,7 @@ class FaultInjector:
         for name, program in programs.items():
             if program not in connected:
                 targets[name] = replace(targets.get(name, FaultTarget(name)), program=program)
-        for worker in self._lab.active:
+        for worker in self._workspace.active:
             if worker.is_alive() and worker.state != State.CRASHED:
                 target = targets.get(worker.name, FaultTarget(worker.name))
                 targets[worker.name] = replace(target, thread=worker)
@@ -188,7 +188,7 @@ class FaultInjector:
 
     def _add_worker(self, fault: Fault) -> None:
         """Start a worker of normal speed, with the queues and the other settings of the newest one."""
-        workers = self._lab.active
+        workers = self._workspace.active
         if not workers:
             raise UsageError(
                 "There is no worker thread whose settings a new worker could use.",
@@ -200,7 +200,7 @@ class FaultInjector:
             "speed": 1.0,
             "crash_in": None,
         }
-        start = partial(self._lab.workers, 1, list(workers[-1].queues), loads=False, **settings)
+        start = partial(self._workspace.workers, 1, list(workers[-1].queues), loads=False, **settings)
         self._apply(Fault(JOIN, name, fault.after), start)
 
 

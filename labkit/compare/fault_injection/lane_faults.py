@@ -17,8 +17,8 @@ from labkit.compare.fault_injection.fault_targets import (
 )
 from labkit.errors import LabError, UsageError
 from labkit.experiments.fault_schedule import DROP_ACK, Fault
+from labkit.experiments.workspace import Workspace
 from labkit.faults import JOIN
-from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger
 from labkit.tap import Tap
 
@@ -28,16 +28,16 @@ CANNOT_JOIN = "The lab can't add a worker to a team whose size a scaler decides.
 
 
 class LaneInjector(FaultInjector):
-    """Injects faults into a lane's ``lab``, whose workers have these ``names``. ``add_worker`` starts another one."""
+    """Injects faults into a lane, whose workers have these ``names``. ``add_worker`` starts another one."""
 
     def __init__(
         self,
-        lab: Lab,
+        workspace: Workspace,
         names: list[str],
         add_worker: Callable[[str], object],
         has_work_left: Callable[[], bool],
     ) -> None:
-        super().__init__(lab)
+        super().__init__(workspace)
         self.started = False
         self.scaler_began: float | None = None  # the ledger's time, if the lane has a scaler
         self._names = names
@@ -98,8 +98,8 @@ class LaneInjector(FaultInjector):
             return None
         if self._tap is None:
             # The thread records its own tasks, so nobody reads this ledger.
-            self._tap = Tap(self._lab.parameters("tap"), Ledger())
-            self._lab.at_end(self._tap.close)
+            self._tap = Tap(self._workspace.session.parameters("tap"), Ledger())
+            self._workspace.at_end(self._tap.close)
         self._tapped.add(name)
         return self._tap.parameters
 
@@ -107,7 +107,9 @@ class LaneInjector(FaultInjector):
         """Return the lane's running workers, by name."""
         targets = super().targets()
         for name in self._tapped & targets.keys():
-            targets[name] = replace(targets[name], tap=self._tap, connection=f"{self._lab.lane_name}/{name}")
+            targets[name] = replace(
+                targets[name], tap=self._tap, connection=f"{self._workspace.lane_name}/{name}"
+            )
         return targets
 
     # --- injecting ---------------------------------------------------------------------------

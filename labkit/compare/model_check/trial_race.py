@@ -9,8 +9,8 @@ from typing import Any
 from labkit.compare.compare import compare
 from labkit.compare.prediction import predicted
 from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
+from labkit.compare.racing.race import RaceHost
 from labkit.compare.strategies.layout import BrokerFeatures
-from labkit.lab import Lab
 from labkit.results.comparisons.comparison import Comparison
 from labkit.tasks import MAX_COST
 
@@ -43,7 +43,7 @@ class TrialRace:
         """Return the same race, with these arguments added or replaced."""
         return replace(self, arguments={**self.arguments, **arguments})
 
-    def run(self, lab: Lab, timeout: float | None = None) -> Comparison:
+    def run(self, lab: RaceHost, timeout: float | None = None) -> Comparison:
         """Return the broker's results. It raises the same errors as ``compare``."""
         return compare(lab, **self.arguments, timeout=timeout, loads=False, on_progress=lambda _: None)
 

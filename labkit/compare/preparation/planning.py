@@ -25,7 +25,7 @@ from labkit.compare.strategies.strategy import Strategy, checked_strategies, wit
 from labkit.compare.support.checking import check_model
 from labkit.compare.turns import ONLY_THREADS_RACE, file_obstacle, reason_for_turns
 from labkit.errors import UsageError
-from labkit.experiments.fault_schedule import JOIN, Fault, checked_schedule
+from labkit.experiments.fault_schedule import JOIN, Fault, checked_schedule, fault_obstacle
 from labkit.ledger.roster import free_names
 from labkit.tasks import Task
 from labkit.tasks.patterns import pattern_of
@@ -60,6 +60,7 @@ class ComparisonPlan:
         shortage: A sentence that says so if there are far too few workers to keep up. Otherwise, it is empty.
         is_random: Whether the tasks were drawn at random, so that another seed would give different ones.
         overhead: The seconds that the predictions add to each delivery, including its acknowledgement.
+        worker_kind, command, loads, timeout: As for ``Lab.compare``.
     """
 
     entries: tuple[Entry, ...]
@@ -80,6 +81,10 @@ class ComparisonPlan:
     shortage: str = ""
     is_random: bool = False
     overhead: float = 0.0
+    worker_kind: str = "threads"
+    command: str = ""
+    loads: bool = True
+    timeout: float | None = None
 
     @property
     def is_too_long(self) -> bool:
@@ -235,9 +240,9 @@ def plan_comparison(
     delay = latency + overhead / 2 * speed_up
     teams = [(strategy.label, _names(names, strategy, len(strategy.team(team)))) for strategy in chosen]
     scheduled = checked_schedule(base.faults if faults is None else faults, teams, speed_up)
-    joins = sum(fault.what == JOIN for fault in scheduled)
     entries = []
-    for strategy, (_, own_names) in zip(chosen, teams, strict=True):
+    for number, (strategy, (_, own_names)) in enumerate(zip(chosen, teams, strict=True), 1):
+        joins = sum(fault.what == JOIN and fault.hits(number) for fault in scheduled)
         own_team = tuple(strategy.team(team))
         max_queues = MAX_SIMULATED_QUEUES if simulated else MAX_QUEUES
         layout = checked_layout(strategy, tasks, own_team, broker, max_queues, joins)
@@ -257,6 +262,7 @@ def plan_comparison(
         ]
     if any(strategy.command for strategy in chosen):
         obstacle = ONLY_THREADS_RACE
+    obstacle = obstacle or fault_obstacle(scheduled)
     if not (obstacle or simulated):
         obstacle = file_obstacle([len(entry.speeds) for entry in entries], latency)
     reason = _reason_for_turns(in_turn, obstacle, tasks, entries, pace, speed_up)

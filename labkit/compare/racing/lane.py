@@ -3,7 +3,6 @@
 import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from itertools import groupby
 from typing import Any
 
 from labkit.base.machine_load import LoadWatch
@@ -12,14 +11,16 @@ from labkit.compare.fault_injection.lane_faults import LaneInjector
 from labkit.compare.preparation import timers
 from labkit.compare.preparation.entry import Entry
 from labkit.compare.preparation.planning import ComparisonPlan
-from labkit.compare.racing.lane_queues import LaneQueues
+from labkit.compare.racing.lane_team import LaneTeam
 from labkit.compare.racing.load_routing import LoadRouter
 from labkit.compare.racing.own_command import UNSEEN_STARTS, early_acks, mismatches
-from labkit.compare.racing.worker_pool import WorkerPool, check_entry
+from labkit.compare.racing.worker_kinds import check_entry
 from labkit.compare.strategies.scaling.scaler import Scaler
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.scaling.team import ScaledTeam
+from labkit.experiments import hash_exchange
 from labkit.experiments.fault_schedule import Fault
+from labkit.experiments.workspace import Workspace
 from labkit.ledger import Ledger
 from labkit.results.one_run.run import Run
 from labkit.results.phrases import quoted
@@ -38,33 +39,25 @@ class Lane:
     Attributes:
         number: The lane's position, counting from 1.
         strategy: The strategy that runs in this lane.
-        lab: The lab that it runs in, or None until the lane begins.
+        workspace: Where it runs. This is set when the lane begins.
         result: The result, or None until the lane has finished.
     """
 
     # These are set when the lane is opened.
-    _queues: LaneQueues
-    _pool: WorkerPool
+    workspace: Workspace
+    _team: LaneTeam
     _injector: LaneInjector
 
-    def __init__(
-        self, number: int, entry: Entry, plan: ComparisonPlan, *, loads: bool, timeout: float | None
-    ) -> None:
+    def __init__(self, number: int, entry: Entry, plan: ComparisonPlan) -> None:
         self.number = number
         self.strategy = entry.strategy
-        self.lab: Any = None  # a Lab
         self.result: Result | None = None
-        self.ledger: Ledger | None = None  # set at the start; the lab's own is replaced when the run ends
+        self.ledger: Ledger | None = None  # set at the start; the workspace's is replaced when the run ends
         self.running = False  # True from the start until its workers have stopped
         self.faults: list[Fault] = []  # those that have been injected
         self._entry = entry
         self._plan = plan
-        self._loads = loads
-        self._timeout = EXTRA_RUN_TIME + 3 * entry.seconds if timeout is None else timeout
-        self._given_timeout = timeout
-        self._names = list(entry.names)
-        self._speeds = list(entry.speeds)
-        self._planned: dict[str, dict[str, Any]] = {}  # the settings of each worker that has started, by name
+        self._timeout = EXTRA_RUN_TIME + 3 * entry.seconds if plan.timeout is None else plan.timeout
         self._pace = plan.pace
         self._publishing: dict[str, Any] = {}  # the producer's settings
         self._router: LoadRouter | None = None
@@ -76,33 +69,39 @@ class Lane:
     # --- the run -----------------------------------------------------------------------------
 
     @contextlib.contextmanager
-    def _opened(self, pool: WorkerPool) -> Iterator[LaneInjector]:
-        """Open a lab for this lane alone, and yield what injects faults into it."""
-        warnings = check_entry(self._entry, self._plan, pool.kind, pool.command)
+    def opened(self, parent: Workspace) -> Iterator[LaneInjector]:
+        """Open a workspace for this lane alone, and yield what injects faults into it."""
+        plan = self._plan
+        warnings = check_entry(self._entry, plan, plan.worker_kind, plan.command)
         self._notes += warnings.notes
         self._caveats += warnings.caveats
-        if self.strategy.command and pool.kind != "command":
+        if self.strategy.command and plan.worker_kind != "command":
             self._pace = 0.0  # the plan's is that of the other lanes' workers
-        lab = pool.lab.lane(tapped=pool.kind != "threads" or bool(self.strategy.command))
-        with contextlib.closing(lab):
-            self._pool = pool.in_lab(lab, self.strategy.command)
-            self._queues = LaneQueues(lab, self.strategy.queue_type, self._pool.kind)
-            self._injector = LaneInjector(lab, self._names, self._add_worker, self.has_work_left)
+        workspace = parent.lane(tapped=plan.worker_kind != "threads" or bool(self.strategy.command))
+        with contextlib.closing(workspace):
+            self._team = LaneTeam(workspace, self._entry, plan)
+            self._injector = LaneInjector(workspace, self._team.names, self._add_worker, self.has_work_left)
+            self._team.route = self._injector.route
             self.faults = self._injector.faults
-            self.lab = lab
+            self.workspace = workspace
             try:
                 yield self._injector
             finally:
                 self.running = False
 
+    def cancel(self) -> None:
+        """Raise CancelledError in the lane's thread, if the lane has been opened."""
+        if hasattr(self, "workspace"):
+            self.workspace.cancel()
+
     def prepare(self) -> None:
         """Declare the queues, and start the workers or, with ``publish_first``, publish the tasks."""
-        self._queues.declare(self._entry.layout.queues)
+        self._team.queues.declare(self._entry.layout.queues)
         self._publishing = self._producer_settings()
         if isinstance(self.strategy, Autoscale):
             self._prepare_scaler(self.strategy)
         if self.strategy.publish_first:
-            self._publish(timeout=self._timeout)
+            self._publish(wait=True)
         else:
             self._start_team()
 
@@ -112,9 +111,9 @@ class Lane:
             self._start_team()
         else:
             self._publish(wait=False)
-        self.ledger = self.lab.ledger
+        self.ledger = self.workspace.ledger
         if self._scaler is not None:
-            self._injector.scaler_began = self.lab.ledger.now()
+            self._injector.scaler_began = self.workspace.ledger.now()
         self.running = True
         if self._scaler is not None:
             self._scaler.start()
@@ -128,17 +127,17 @@ class Lane:
 
         if pending := self._injector.pending_recoveries():
             last = max(fault.after for fault in pending)
-            self.lab.wait(is_over, "a scheduled fault", last + self._timeout)
+            self.workspace.experiment.wait_until(is_over, "a scheduled fault", last + self._timeout)
 
     def finish(self) -> Run:
         """Wait until nothing more can happen to any task, and return the run."""
         # There is no telling how long a command takes, so it may go on for as long as tasks keep finishing.
         # The same goes for a scaler, whose team the estimate can't foresee.
-        is_open_ended = (self._pool.kind == "command" and not self._pace) or self._scaler is not None
-        timeout = self._given_timeout if is_open_ended else self._timeout
+        is_open_ended = (self._team.kind == "command" and not self._pace) or self._scaler is not None
+        timeout = self._plan.timeout if is_open_ended else self._timeout
         try:
             with self._load:
-                run: Run = self.lab.finish(name=self.strategy.label, timeout=timeout)
+                run = self.workspace.finish(self.strategy.label, timeout)
         finally:
             self.running = False
         if self._scaler is not None:
@@ -178,14 +177,14 @@ class Lane:
             "speed_up": plan.speed_up,
             "latency": plan.latency,
             "seconds_per_dot": self._pace,
-            "speeds": dict(zip(self._names, self._speeds, strict=True)),
+            "speeds": dict(zip(self._team.names, self._team.speeds, strict=True)),
             **about_team(run.ledger.routing.roster, compared=True),
             "baseline": plan.baseline == self.number - 1,
             "busy": self._load.busy_with_other_programs,
             "in_turn": plan.ran_in_turn,
             "notes": self._notes,
         }
-        if self._pool.kind == "command":
+        if self._team.kind == "command":
             self._record_command(run)
         if self._caveats:
             run.about["caveats"] = self._caveats
@@ -193,119 +192,92 @@ class Lane:
             run.about["random_workload"] = True
         if self._router is not None:
             run.about["chooses_queues"] = True
-        if plan.faults:
-            run.about["scheduled_faults"] = [fault.what for fault in plan.faults]
+        if for_all := [fault.what for fault in plan.faults if fault.hits(None)]:
+            run.about["scheduled_faults"] = for_all
         if plan.focus:
             run.about["focus"] = plan.focus
         self.result = Result.from_run(run)
 
     def _record_command(self, run: Run) -> None:
         """Record the user's command, and where the tap's view of it differs from the label or is incomplete."""
-        command = self._pool.command
+        command = self._team.command
         attempts = run.ledger.spans()
         run.about["command"] = str(command)
-        self._caveats[:0] = mismatches(self.strategy, command, self._planned, run.ledger.routing.roster)
+        self._caveats[:0] = mismatches(self.strategy, command, self._team.planned, run.ledger.routing.roster)
         self._caveats += early_acks(self.strategy, attempts, self._plan.tasks)
         if any(attempt.redelivered for attempt in attempts):
             self._notes.append(UNSEEN_STARTS)
         if not self._pace:
-            run.about["speeds"] = dict.fromkeys(self._names, 1.0)
+            run.about["speeds"] = dict.fromkeys(self._team.names, 1.0)
 
     def _producer_settings(self) -> dict[str, Any]:
         layout = self._entry.layout
         settings: dict[str, Any] = {"confirms": CONFIRM_WINDOW if self.strategy.confirms else False}
         if layout.is_chosen_live:
-            queues = list(self._queues.names.values())
-            self._router = LoadRouter(self._entry, queues, self.lab.ledger, self.lab.management)
-            self.lab.at_end(self._router.stop)
+            queues = list(self._team.queues.names.values())
+            self._router = LoadRouter(self._entry, queues, self.workspace.ledger, self.workspace.management)
+            self.workspace.at_end(self._router.stop)
             settings["routes"] = self._router.route
         elif layout.uses_hash_exchange:
             keys = {task.id: task.key or task.id for task in self._plan.tasks}
-            queues = list(self._queues.names.values())
-            exchange, queue_of = self.lab.hash_exchange(EXCHANGE, queues, dict.fromkeys(keys.values()))
+            queues = list(self._team.queues.names.values())
+            exchange, queue_of = hash_exchange.declare(
+                self.workspace.session, EXCHANGE, queues, dict.fromkeys(keys.values())
+            )
             settings["exchange"] = exchange
             settings["routes"] = {
                 task_id: Route(queue_of[key], layout.destinations[task_id].priority, routing_key=key)
                 for task_id, key in keys.items()
             }
-        elif len(self._queues.names) > 1 or any(
+        elif len(self._team.queues.names) > 1 or any(
             priority is not None for _, priority in layout.destinations.values()
         ):
             settings["routes"] = {
-                task_id: Route(self._queues.names[queue], priority)
+                task_id: Route(self._team.queues.names[queue], priority)
                 for task_id, (queue, priority) in layout.destinations.items()
             }
         return settings
 
-    def _publish(self, **settings: Any) -> None:
-        first_queue = next(iter(self._queues.names.values()))
-        self.lab.publish(first_queue, self._plan.tasks, **self._publishing, **settings)
+    def _publish(self, *, wait: bool) -> None:
+        first_queue = next(iter(self._team.queues.names.values()))
+        self.workspace.experiment.add_producer(
+            first_queue, self._plan.tasks, None, self._publishing, wait=wait, timeout=self._timeout
+        )
 
     def _prepare_scaler(self, strategy: Autoscale) -> None:
-        subscriptions = self._entry.layout.subscriptions
-
-        def start_worker(worker: int) -> None:
-            self._start_workers([worker], subscriptions[worker], self._worker_settings(worker))
-
-        (queue,) = self._queues.names.values()
-        team = ScaledTeam(self.lab, strategy, self._names, start_worker)
-        self._scaler = Scaler(self.lab, strategy, queue, team, len(self._plan.tasks), self.has_work_left)
-        self.lab._experiment.supervise(self._scaler, loads=self._loads)
+        workspace = self.workspace
+        (queue,) = self._team.queues.names.values()
+        team = ScaledTeam(workspace, strategy, self._team.names, lambda worker: self._team.start([worker]))
+        self._scaler = Scaler(workspace, strategy, queue, team, len(self._plan.tasks), self.has_work_left)
+        workspace.experiment.supervise(self._scaler, loads=self._plan.loads)
 
     def _start_team(self) -> None:
-        """Start the workers in order, those with the same queues and settings in one call."""
-        subscriptions = self._entry.layout.subscriptions
+        workers = range(len(self._entry.layout.subscriptions))
         if isinstance(self.strategy, Autoscale):
-            subscriptions = subscriptions[: self.strategy.min_workers]
-        roles = [(queues, self._worker_settings(worker)) for worker, queues in enumerate(subscriptions)]
-        for (queues, settings), workers in groupby(range(len(roles)), key=roles.__getitem__):
-            if queues:
-                self._start_workers(list(workers), queues, settings)
-
-    def _worker_settings(self, worker: int) -> dict[str, Any]:
-        settings = self._entry.worker_settings(worker, self._speeds)
-        if self._pool.kind == "threads" and (tap := self._injector.route(self._names[worker])) is not None:
-            return {**settings, "parameters": tap}
-        return settings
-
-    def _start_workers(
-        self, workers: list[int], queues: tuple[str, ...], own_settings: dict[str, Any]
-    ) -> None:
-        names = [self._queues.names[queue] for queue in queues]
-        settings = {
-            "names": [self._names[worker] for worker in workers],
-            "seconds_per_dot": self._plan.pace,
-            "latency": self._plan.latency,
-            "loads": self._loads,
-            **self._queues.prepare_worker(queues, own_settings),
-            "speed": [own_settings.get("speed", self._speeds[worker]) for worker in workers],
-        }
-        self._planned |= dict.fromkeys(settings["names"], own_settings)
-        self._pool.workers(len(workers), names[0] if len(names) == 1 else names, **settings)
+            workers = workers[: self.strategy.min_workers]
+        self._team.start(workers)
 
     def _add_worker(self, name: str) -> None:
-        worker = len(self._names)
+        worker = len(self._team.names)
         if self._router is not None:
             self._declare_new_queues(worker + 1)
-        wanted = self.strategy.subscription(worker, list(self._queues.names))
-        queues = tuple(queue for queue in wanted if queue in self._queues.names)
+        wanted = self.strategy.subscription(worker, list(self._team.queues.names))
+        queues = tuple(queue for queue in wanted if queue in self._team.queues.names)
         if not queues:
             self._notes.append(
                 f"With {quoted(self.strategy.label)}, the new worker had no queue to consume from."
             )
             return
-        self._names.append(name)
-        self._speeds.append(1.0)
-        self._start_workers([worker], queues, self._worker_settings(worker))
+        self._team.join(name, queues)
         if self._router is not None:
             for queue in queues:
-                self._router.add_queue(self._queues.names[queue])
+                self._router.add_queue(self._team.queues.names[queue])
 
     def _declare_new_queues(self, workers: int) -> None:
         """Declare the queues that the strategy adds for a team of this size."""
         names = self.strategy.queue_names(self._plan.tasks, workers)
         queues = {
-            name: self.strategy.queue_arguments(name) for name in names if name not in self._queues.names
+            name: self.strategy.queue_arguments(name) for name in names if name not in self._team.queues.names
         }
         layout = replace(self._entry.layout, queues=queues)
-        self._queues.declare(timers.scaled_layout(layout, self._plan.speed_up).queues)
+        self._team.queues.declare(timers.scaled_layout(layout, self._plan.speed_up).queues)

@@ -8,8 +8,9 @@ from labkit.base.log import ignoring
 from labkit.clients.retries import Retries
 from labkit.compare.strategies.layout import DEFAULT_QUEUE
 from labkit.errors import QueueMissingError
+from labkit.experiments.lab_session import valid_queue_name
 from labkit.experiments.retry_queues import delay_queue
-from labkit.lab import Lab
+from labkit.experiments.workspace import Workspace
 from labkit.management.api_objects import QueueType
 
 COMMAND_QUEUE = "compare"  # a user's own worker program may rely on this name
@@ -19,9 +20,9 @@ DEAD_LETTER_KEY = "x-dead-letter-routing-key"
 class LaneQueues:
     """The queues of one lane. ``names`` has the full name of each of the strategy's own, by short name."""
 
-    def __init__(self, lab: Lab, queue_type: QueueType, worker_kind: str) -> None:
+    def __init__(self, workspace: Workspace, queue_type: QueueType, worker_kind: str) -> None:
         self.names: dict[str, str] = {}
-        self._lab = lab
+        self._workspace = workspace
         self._queue_type = queue_type
         self._worker_kind = worker_kind
         self._for_failed_tasks: set[str] = set()
@@ -33,13 +34,8 @@ class LaneQueues:
             target = arguments.get(DEAD_LETTER_KEY, "")
             if arguments.get("x-dead-letter-exchange") == "" and target in [*queues, *self.names]:
                 arguments[DEAD_LETTER_KEY] = self._full_name(target)
-            if self._is_command_queue(short):
-                name = self._lab.queue(
-                    COMMAND_QUEUE, type=self._queue_type, arguments=arguments, prefixed=False
-                )
-            else:
-                name = self._lab.queue(short, type=self._queue_type, arguments=arguments)
-            self.names[short] = name
+            arguments = {"x-queue-type": self._queue_type, **arguments}
+            self.names[short] = self._workspace.declare(self._full_name(short), arguments)
 
     def prepare_worker(self, queues: Sequence[str], settings: Mapping[str, Any]) -> dict[str, Any]:
         """Declare the queues for a worker's failed tasks, and return its settings with full names."""
@@ -60,11 +56,10 @@ class LaneQueues:
             prepared["dead_letter_queue"] = name
         return prepared
 
-    def _is_command_queue(self, short: str) -> bool:
-        return short == DEFAULT_QUEUE and self._worker_kind == "command"
-
     def _full_name(self, short: str) -> str:
-        return COMMAND_QUEUE if self._is_command_queue(short) else self._lab._session.full_name(short)
+        if short == DEFAULT_QUEUE and self._worker_kind == "command":
+            return COMMAND_QUEUE
+        return self._workspace.session.full_name(short)
 
     def _existing(self, name: str | None) -> str:
         """Return the full name of the strategy's or the broker's queue with this name, or "" if there is none."""
@@ -73,7 +68,7 @@ class LaneQueues:
         if name in self.names:
             return self.names[name]
         with ignoring(QueueMissingError):
-            self._lab.depth(name)
+            self._workspace.session.depth(name)
             return name
         return ""
 
@@ -83,12 +78,13 @@ class LaneQueues:
         for delay in retries.delays:
             name = retries.waiting_room(delay)
             if name not in self._for_failed_tasks:
-                self._lab.queue(name, arguments=delay_queue(retries.queue, delay), prefixed=False)
+                arguments = {"x-queue-type": "classic", **delay_queue(retries.queue, delay)}
+                self._workspace.declare(valid_queue_name(name), arguments)
                 self._for_failed_tasks.add(name)
         return retries
 
     def _declare_final_queue(self, name: str) -> None:
         """Declare a queue outside the experiment, because the tasks that end up there count as finished."""
         if name not in self._for_failed_tasks:
-            self._lab._session.declare(name, {"x-queue-type": "classic"})
+            self._workspace.session.declare(name, {"x-queue-type": "classic"})
             self._for_failed_tasks.add(name)

@@ -5,14 +5,14 @@ import threading
 import time
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import Protocol
 
 from labkit.base.progress import waiting
 from labkit.compare.fault_injection.fault_clock import FaultClock, nothing_running
 from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing.lane import Lane
-from labkit.compare.racing.worker_pool import WorkerPool
 from labkit.errors import CancelledError, WaitTimeoutError
-from labkit.lab import Lab
+from labkit.experiments.workspace import Workspace
 from labkit.results.ranking.strategy_result import Result
 
 POLL_INTERVAL = 0.05  # seconds
@@ -22,17 +22,26 @@ STOPPED = "This comparison was stopped before it finished."
 class RaceObserver:
     """Follow a comparison as it runs, for example to draw it. The methods may be called from any thread."""
 
+    needs_turns = False  # True if it can follow only one run at a time
+
     def race_begins(self, race: Race) -> None:
         """Called before anything runs. With ``repeat``, this is called once per round."""
 
     def lane_begins(self, lane: Lane) -> None:
-        """Called when ``lane.lab`` is set, before its queues are declared."""
+        """Called when ``lane.workspace`` is set, before its queues are declared."""
 
     def lane_ends(self, lane: Lane) -> None:
         """Called when ``lane.result`` is set."""
 
     def race_ends(self, race: Race) -> None:
         """Called when the race is over, even after an error or an interrupt."""
+
+
+class RaceHost(Protocol):
+    """A ``Lab``, as far as a comparison needs it: a workspace for the lanes, and observers that follow every race."""
+
+    workspace: Workspace
+    race_observers: list[RaceObserver]
 
 
 class Race:
@@ -44,22 +53,11 @@ class Race:
         clock: What injects faults into the lanes that are running, or None before the first lane begins.
     """
 
-    def __init__(
-        self,
-        lab: Lab | WorkerPool,
-        plan: ComparisonPlan,
-        observers: Sequence[RaceObserver],
-        *,
-        loads: bool,
-        timeout: float | None,
-    ) -> None:
+    def __init__(self, workspace: Workspace, plan: ComparisonPlan, observers: Sequence[RaceObserver]) -> None:
         if plan.repeat > 1:
             note = f"Each strategy ran {plan.repeat} times, and only its best run counts."
             plan = replace(plan, notes=(*plan.notes, note))
-        self.lanes = [
-            Lane(number, entry, plan, loads=loads, timeout=timeout)
-            for number, entry in enumerate(plan.entries, 1)
-        ]
+        self.lanes = [Lane(number, entry, plan) for number, entry in enumerate(plan.entries, 1)]
         self.title = plan.title
         self.description = plan.description
         self.focus = plan.focus
@@ -67,8 +65,7 @@ class Race:
         self.in_turn = plan.in_turn
         self.tasks = plan.tasks
         self.clock: FaultClock | None = None
-        self._pool = lab if isinstance(lab, WorkerPool) else WorkerPool(lab, "threads")
-        self._lab = self._pool.lab
+        self._workspace = workspace
         self._plan = plan
         self._observers = observers
         self._cancelled = threading.Event()
@@ -82,9 +79,7 @@ class Race:
             CancelledError: Another thread called ``cancel``.
         """
         groups = [self.lanes] if self._plan.races else [[lane] for lane in self.lanes]
-        with contextlib.ExitStack() as ending:
-            ending.callback(setattr, self._lab, "race", None)
-            self._lab.race = self
+        with self._workspace.hosting(self), contextlib.ExitStack() as ending:
             for observer in self._observers:
                 ending.callback(observer.race_ends, self)
                 observer.race_begins(self)
@@ -110,15 +105,15 @@ class Race:
         self._cancelled.set()
         self._start_line.abort()
         for lane in self.lanes:
-            if lane.lab is not None:
-                lane.lab.cancel()
+            lane.cancel()
 
     def _run_together(self, lanes: Sequence[Lane]) -> None:
         with contextlib.ExitStack() as cleanup:
-            injectors = [cleanup.enter_context(lane._opened(self._pool)) for lane in lanes]
-            clock = FaultClock(self._lab, injectors)
+            injectors = [cleanup.enter_context(lane.opened(self._workspace)) for lane in lanes]
+            clock = FaultClock(self._workspace, injectors)
             cleanup.callback(clock.close)
-            clock.schedule(self._plan.faults)
+            # A fault for only one strategy makes the strategies take turns.
+            clock.schedule([fault for fault in self._plan.faults if fault.hits(lanes[0].number)])
             self.clock = clock
             threads = [
                 threading.Thread(target=self._run_lane, args=[lane], name=f"lane {lane.number}", daemon=True)
@@ -127,14 +122,14 @@ class Race:
             try:
                 for thread in threads:
                     thread.start()
-                self._wait_for(threads, lanes, show_progress=self._lab.progress)
+                self._wait_for(threads, lanes, show_progress=self._workspace.progress)
             except BaseException:
                 self.cancel()
                 self._wait_for(threads, lanes, show_progress=False)
                 raise
         if self._errors:
             error = self._errors[0]
-            if isinstance(error, WaitTimeoutError) and not self._lab.broker.running():
+            if isinstance(error, WaitTimeoutError) and not self._workspace.broker.running():
                 raise WaitTimeoutError(
                     f"RabbitMQ went down or became unreachable during the comparison. {error.what}",
                     do="Make sure that the broker is running, and then run the comparison again.",
@@ -172,7 +167,7 @@ class Race:
                 self._errors.append(error)
             self.cancel()
             # This stops its workers now, while the other lanes stop theirs.
-            lane.lab.begin()
+            lane.workspace.begin()
 
     def _raise_if_cancelled(self) -> None:
         if self._cancelled.is_set():

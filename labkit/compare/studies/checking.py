@@ -11,12 +11,12 @@ import numpy as np
 from labkit.compare.model_check.agreement import disturbance, was_busy
 from labkit.compare.model_check.trial_race import TrialRace
 from labkit.compare.preparation.planning import MIN_SPED_UP
+from labkit.compare.racing.race import RaceHost
 from labkit.compare.studies.design import Design, Setup
 from labkit.compare.studies.running import RACE_OVERHEAD, Progress
 from labkit.compare.studies.sampling import samples_of, simulate_setup
 from labkit.compare.turns import MAX_WORKERS, room_for_workers
 from labkit.errors import UsageError, WaitTimeoutError
-from labkit.lab import Lab
 from labkit.results.curves.curves import AVERAGE_WAIT, TOTAL_TIME, WORK, Curves, Dot
 
 SECONDS = 30.0  # for all races together
@@ -48,7 +48,7 @@ class ShortRace(NamedTuple):
 
 
 def checked(
-    design: Design, curves: Curves, lab: Lab, options: Mapping[str, Any], progress: Progress
+    design: Design, curves: Curves, lab: RaceHost, options: Mapping[str, Any], progress: Progress
 ) -> Curves:
     """Return the curves with the dots of the races. ``options`` are further arguments of ``compare``."""
     races = short_races(design, curves, options)

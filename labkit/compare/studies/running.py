@@ -10,9 +10,9 @@ import numpy as np
 from labkit.compare.compare import compare
 from labkit.compare.model.cores import ALL_CORES, in_processes
 from labkit.compare.preparation.planning import plan_comparison
+from labkit.compare.racing.race import RaceHost
 from labkit.compare.studies.design import Design
 from labkit.compare.studies.sampling import Sample, samples_of, simulated_samples, with_loads
-from labkit.lab import Lab
 from labkit.results.curves.chance import Samples
 from labkit.results.curves.curves import Curves
 
@@ -56,7 +56,7 @@ def racing_seconds(design: Design, options: Mapping[str, Any]) -> float:
     return seconds * design.seeds
 
 
-def race_points(design: Design, lab: Lab, options: Mapping[str, Any], progress: Progress) -> Curves:
+def race_points(design: Design, lab: RaceHost, options: Mapping[str, Any], progress: Progress) -> Curves:
     """Race every point on the broker, and return the curves."""
     notes: dict[str, None] = {}
 

@@ -13,13 +13,13 @@ lazy from pandas import DataFrame
 from labkit.base import checks
 from labkit.base.progress import waiting
 from labkit.base.words import duration, plural
+from labkit.compare.racing.race import RaceHost
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.studies import checking, files, running
 from labkit.compare.studies.design import Design, design_study
 from labkit.errors import UsageError
 from labkit.experiments.fault_schedule import Fault
-from labkit.lab import Lab
 from labkit.results.comparisons.comparison import WIDTH
 from labkit.results.curves import tables, text
 from labkit.results.curves.curves import Curves
@@ -132,7 +132,7 @@ def study(
     *,
     vary: Mapping[str, Iterable[float]] | str | None = None,
     seeds: int | None = None,
-    lab: Lab | None = None,
+    lab: RaceHost | None = None,
     scenario: Scenario | str | None = None,
     speeds: Sequence[float] | None = None,
     seconds_per_dot: float | None = None,
@@ -216,7 +216,7 @@ def racing_notice(design: Design, seconds: float) -> str:
     return f"{reason} Racing every point instead will take about {duration(math.ceil(seconds))} ({races}){longer}."
 
 
-def run_with_progress(design: Design, lab: Lab | None, options: Mapping[str, Any]) -> Study:
+def run_with_progress(design: Design, lab: RaceHost | None, options: Mapping[str, Any]) -> Study:
     """Run the study, and show how far it is in the terminal or the notebook."""
     with waiting("Simulating") as wait:
 
@@ -227,7 +227,7 @@ def run_with_progress(design: Design, lab: Lab | None, options: Mapping[str, Any
         return run(design, lab, options, report)
 
 
-def run(design: Design, lab: Lab | None, options: Mapping[str, Any], report: Reporter) -> Study:
+def run(design: Design, lab: RaceHost | None, options: Mapping[str, Any], report: Reporter) -> Study:
     """Run the study. ``options`` are further arguments of ``compare``, and ``report`` may raise to cancel."""
     if design.obstacle is not None and lab is not None:
         curves = running.race_points(

@@ -180,7 +180,7 @@ class Workbench:
         variables = script.environment({"PYTHONPATH": own_modules, WORKER_VARIABLE: name})
         command = WorkerCommand(program_lookup.command_line(copy, arguments))
         parameters = self.lab.parameters(name)
-        ownership = self.lab._session.ownership
+        ownership = self.lab.workspace.session.ownership
         program = TappedProgram(
             name, command, parameters=parameters, ownership=ownership, log=self.log, variables=variables
         )

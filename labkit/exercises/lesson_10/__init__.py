@@ -60,14 +60,14 @@ def credentials(lab: Lab, name: str) -> pika.PlainCredentials:
             "This lesson creates users, so the lab needs an administrator account and its own virtual host.",
             do="Unset LABKIT_AMQP_URL and LABKIT_VHOST to use the lab's own broker.",
         )
-    username = accounts.reserve(lab._session, "users", name)
+    username = accounts.reserve(lab.workspace.session, "users", name)
     lab.management.delete_tenant("users", username)
     return pika.PlainCredentials(username, f"open-sesame-{token_hex(PASSWORD_BYTES)}")
 
 
 def vhost_name(lab: Lab, name: str) -> str:
     """Return the name for a virtual host that the notebook is about to create. The lab deletes it when it closes."""
-    return accounts.reserve(lab._session, "vhosts", name)
+    return accounts.reserve(lab.workspace.session, "vhosts", name)
 
 
 # ---------------------------------------------------------------- what an eavesdropper sees

@@ -1,6 +1,6 @@
 """Follow one running experiment of a lab: its events, what the lab knows beyond them, and its workers' progress."""
 
-from labkit.lab import Lab
+from labkit.experiments.workspace import Workspace
 from labkit.ledger import Delivery
 from labkit.live.following.lab_observer import LabObserver
 from labkit.live.state.run_state import RunState
@@ -9,10 +9,10 @@ from labkit.live.state.run_state import RunState
 class LabFollower:
     """Keeps the ``state`` of the lab's experiment up to date; ``asks_broker=False`` leaves the broker alone."""
 
-    def __init__(self, lab: Lab, *, asks_broker: bool = True) -> None:
-        self._lab = lab
+    def __init__(self, workspace: Workspace, *, asks_broker: bool = True) -> None:
+        self._workspace = workspace
         self._asks_broker = asks_broker
-        self._observer = LabObserver(lab)
+        self._observer = LabObserver(workspace)
         self.ledger = self._observer.ledger
         self.output = self._observer.output
         self.state = RunState(self.ledger)
@@ -49,7 +49,7 @@ class LabFollower:
 
     def mark_time(self) -> float:
         """Return the ledger's time, and make it the moment that ``task_pace`` is about."""
-        self.workers = {worker.name: worker for worker in self._lab.active}
+        self.workers = {worker.name: worker for worker in self._workspace.active}
         self._now = self.ledger.now()
         self._progress = {delivery: known for delivery, known in self._progress.items() if not delivery.end}
         return self._now

@@ -9,7 +9,7 @@ from functools import partial
 
 from labkit.base.log import ignoring
 from labkit.errors import LabError, QueueMissingError
-from labkit.lab import Lab
+from labkit.experiments.workspace import Workspace
 from labkit.ledger.fate import never_existed
 from labkit.live.following.program_output import ProgramOutput
 from labkit.live.following.restart_check import RestartCheck
@@ -31,19 +31,19 @@ class LabObserver:
     The exception is a queue that nobody has declared, which can't be drawn until it's known to exist.
     """
 
-    def __init__(self, lab: Lab) -> None:
-        self._lab = lab
-        self._experiment = lab._experiment
+    def __init__(self, workspace: Workspace) -> None:
+        self._workspace = workspace
+        self._experiment = workspace.experiment
         self.ledger = self._experiment.ledger
         self._seen = observations_of(self.ledger)
-        self._seen.seconds_per_dot = lab.seconds_per_dot
+        self._seen.seconds_per_dot = workspace.seconds_per_dot
         self.output = ProgramOutput()
         self.answers = 0  # how often the broker has told it something
         self._tasks_read = 0
         self._queues_asked = 0
         self._tasks_routed = 0
         self._existing_queues: set[str] = set()
-        self._restart_check = RestartCheck(lab, self.ledger)
+        self._restart_check = RestartCheck(workspace, self.ledger)
         self._restarts_checked = 0
         self._recheck_due = 0.0  # monotonic
         self._asking: threading.Thread | None = None
@@ -110,7 +110,7 @@ class LabObserver:
         if never_existed(queue, self.ledger):
             with ignoring(LabError):
                 try:
-                    self._lab.depth(queue)
+                    self._workspace.session.depth(queue)
                 except QueueMissingError:
                     return True
         self._existing_queues.add(queue)
@@ -157,7 +157,7 @@ class LabObserver:
         return not self._asking.is_alive()
 
     def _read_settings(self) -> None:
-        topology = Topology.of(self._lab.broker)
+        topology = Topology.of(self._workspace.broker)
         for name in list(self._seen.queues):
             if (queue := topology.queues.get(name)) is not None:
                 targets = frozenset(

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from labkit.base.log import logger
 from labkit.errors import LabError, QueueMissingError
-from labkit.lab import Lab
+from labkit.experiments.workspace import Workspace
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.live.state.observations import observations_of
 
@@ -19,8 +19,8 @@ class RestartCheck:
     because a client may just have fetched it. So is a task whose queue can't be counted.
     """
 
-    def __init__(self, lab: Lab, ledger: Ledger) -> None:
-        self._lab = lab
+    def __init__(self, workspace: Workspace, ledger: Ledger) -> None:
+        self._workspace = workspace
         self._ledger = ledger
         self._seen = observations_of(ledger)
 
@@ -62,7 +62,7 @@ class RestartCheck:
     def _depth(self, queue: str) -> tuple[int, int]:
         """Return the numbers of ready messages and consumers. Raises LabError if the broker can't tell yet."""
         try:
-            return self._lab.depth(queue)
+            return self._workspace.session.depth(queue)
         except QueueMissingError:
             # AMQP's 404 can also mean that a durable queue hasn't started yet.
             if self._seen.queues[queue].durable and self._is_listed(queue):
@@ -71,7 +71,7 @@ class RestartCheck:
         return 0, 0
 
     def _is_listed(self, queue: str) -> bool:
-        return any(listed.name == queue for listed in self._lab.management.queues())
+        return any(listed.name == queue for listed in self._workspace.management.queues())
 
     def _waiting(self, queue: str) -> list[int]:
         """Return the tasks that should be in the queue, starting with those that a tap has already missed."""

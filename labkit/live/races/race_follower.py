@@ -61,7 +61,7 @@ class LaneFollower:
         if not self._began:
             return False
         if self.follower is None or not self.follower.state.event_count:
-            self.follower = LabFollower(self.lane.lab, asks_broker=False)
+            self.follower = LabFollower(self.lane.workspace, asks_broker=False)
         follower = self.follower
         if not follower.read() and not overdue:
             return False

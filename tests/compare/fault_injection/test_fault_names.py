@@ -11,7 +11,7 @@ from support.results.simulated_runs import fault, scripted, workload
 from labkit.commands.compare.fault_option import parse_faults
 from labkit.compare import Fault
 from labkit.compare.fault_injection import fault_targets
-from labkit.compare.racing.worker_pool import fault_refusal
+from labkit.compare.racing.worker_kinds import fault_refusal
 from labkit.faults import FAULTS, find_fault
 from labkit.live.faults import chosen_faults
 from labkit.live.state.dispatch import Dispatch

@@ -48,13 +48,13 @@ class Referee(RaceObserver):
         def is_stuck(lane):
             if not lane.running:
                 return False
-            confirmed = len(list(lane.lab.ledger.events({Kind.CONFIRMED})))
-            return lane.lab.active[0].current and confirmed == len(self.race.tasks)
+            confirmed = len(list(lane.workspace.ledger.events({Kind.CONFIRMED})))
+            return lane.workspace.active[0].current and confirmed == len(self.race.tasks)
 
         until(lambda: all(map(is_stuck, self.race.lanes[lanes])), "worker-1 to be working")
 
     def until_delivered(self, lane, worker, count):
-        ledger = self.race.lanes[lane].lab.ledger
+        ledger = self.race.lanes[lane].workspace.ledger
         until(lambda: len(ledger.delivered_to(worker)) >= count, f"{worker} to get {count} tasks")
 
     def results(self):
@@ -148,7 +148,7 @@ def test_a_worker_that_joins_only_gets_tasks_that_are_still_in_the_queue(lab, re
     referee.race.inject("join")
     referee.until_delivered(1, "worker-2", 5)
     until(lambda: all(lane.faults for lane in referee.race.lanes), "the worker to join everywhere")
-    assert referee.race.lanes[0].lab.ledger.delivered_to("worker-2") == []
+    assert referee.race.lanes[0].workspace.ledger.delivered_to("worker-2") == []
     referee.race.inject("crash", "worker-1")
     unlimited, limited, hashed = referee.results()
     assert (unlimited.done, limited.done, hashed.done) == (6, 6, 0)
@@ -162,7 +162,7 @@ def test_a_worker_that_stops_finishes_its_task_and_returns_the_others(lab, refer
     referee.until_delivered(1, "worker-1", 2)
     referee.race.inject("stop", "worker-1")
     for lane in referee.race.lanes:
-        lane.lab.active[0].speed = 1.0
+        lane.workspace.active[0].speed = 1.0
     for result, returned in zip(referee.results(), (2, 1), strict=True):
         assert len(result.run.ledger.finished_by("worker-1")) == 1
         assert (result.done, result.done_twice) == (6, 0) and result.redelivered >= returned
@@ -179,7 +179,7 @@ def test_a_connection_fault_can_be_scheduled_for_a_worker_thread(lab, referee, w
     referee.until_stuck()
     referee.race.inject(what, "worker-1")
     for lane in referee.race.lanes:
-        lane.lab.active[0].speed = 1.0
+        lane.workspace.active[0].speed = 1.0
     for result in referee.results():
         assert workers_with(result, Kind.DISCONNECTED) == ["Ada"]
         assert result.done == 8 and result.redelivered >= 1

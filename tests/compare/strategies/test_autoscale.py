@@ -18,7 +18,7 @@ from support.waiting import FOREVER, until
 
 from labkit import Strategy, tasks
 from labkit.compare import STRATEGIES, Fault, plan_comparison, simulate
-from labkit.compare.racing.worker_pool import check_plan
+from labkit.compare.racing.worker_kinds import check_plan
 from labkit.compare.strategies.scaling import scaler
 from labkit.compare.strategies.scaling.rule import ScalingRule
 from labkit.compare.strategies.scaling.strategy import Autoscale
@@ -242,12 +242,12 @@ def test_an_api_outage_holds_the_size_and_a_crashed_worker_is_still_replaced(lab
         lane = running_lane(lab)
 
         def busy_workers():
-            return [worker for worker in lane.lab.active if worker.current and not worker.has_ended]
+            return [worker for worker in lane.workspace.active if worker.current and not worker.has_ended]
 
         until(lambda: len(busy_workers()) == 3, "three busy workers")
         outage.set()
         lab.race.inject("crash", "worker-2")
-        until(lambda: len(lane.lab.active) == 4 and len(busy_workers()) == 3, "a replacement")
+        until(lambda: len(lane.workspace.active) == 4 and len(busy_workers()) == 3, "a replacement")
         until(lambda: outage.refused >= 10, "ten failed polls")
         for worker in busy_workers():
             worker.speed = FOREVER * 100
@@ -278,7 +278,7 @@ def test_no_worker_can_be_added_by_hand_and_cancelling_stops_the_scaler(lab):
         until(lambda: len(scaler_threads()) == 4, "the scaler to ask for two more workers")
         lab.race.inject("join")
         until(lambda: lane._injector._errors, "the join to be refused")
-        assert len(lane.lab.active) == 1
+        assert len(lane.workspace.active) == 1
         lab.race.cancel()
         with pytest.raises(CancelledError):
             racing.result()

@@ -60,7 +60,7 @@ def test_tasks_are_unaccounted_for_until_the_broker_can_count_them(lab, monkeypa
     with live.Watch(lab, screen=Replay()) as view:
         lab.publish(lab.queue("emails"), tasks.equal(5))
         with monkeypatch.context() as patch:
-            patch.setattr(lab, "depth", refuse)
+            patch.setattr(lab.workspace.session, "depth", refuse)
             outage(lab, removes=0)
             until(lambda: "Unaccounted for" in bins(view.scene), "the failed count")
         until(lambda: places(view) == {"queued": 5}, "the next count")

@@ -135,4 +135,4 @@ def test_a_watch_with_its_own_screen_makes_strategies_run_in_turn(lab):
         comparison = lab.compare(STRATEGIES, tasks.equal(2, 1), 2, loads=False)
     assert comparison.in_turn
     assert not any("lanes" in scene for scene in screen.scenes)
-    assert lab.follows_one_experiment == 0
+    assert lab.race_observers == []

@@ -11,10 +11,11 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
-from labkit import Lab, charts, tasks
+from labkit import charts, tasks
 from labkit.commands import cli
 from labkit.compare import Comparison, Result
 from labkit.errors import UsageError
+from labkit.experiments.workspace import Workspace
 from labkit.plan import Target, check, plan
 from labkit.results.one_run.run import Run
 from labkit.setup import bootstrap
@@ -262,12 +263,12 @@ def test_the_model_agrees_with_a_recorded_run_on_a_real_broker(hourly, prefetch,
 def test_a_check_on_a_busy_computer_says_how_much_longer_the_tasks_took(lab, hourly, monkeypatch):
     """The workers here are slower than planned, as on a computer that is busy with something else."""
     made = plan(tasks.read(hourly), speeds=[1, 1, 1, 0.5], prefetch=[1])
-    start_workers = Lab.workers
+    start_workers = Workspace.workers
 
     def start_slow_workers(*args, seconds_per_dot, **settings):
         return start_workers(*args, seconds_per_dot=1.7 * seconds_per_dot, **settings)
 
-    monkeypatch.setattr(Lab, "workers", start_slow_workers)
+    monkeypatch.setattr(Workspace, "workers", start_slow_workers)
     checked = check(made, lab, seconds=3)
     assert checked.model_95 > 1.5 * checked.planned_95
     assert checked.broker_95 > 1.5 * checked.planned_95

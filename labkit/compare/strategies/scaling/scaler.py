@@ -9,7 +9,7 @@ from labkit.compare.strategies.scaling.rule import ScalingRule
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.scaling.team import ScaledTeam
 from labkit.errors import LabError
-from labkit.lab import Lab
+from labkit.experiments.workspace import Workspace
 from labkit.management import Management
 from labkit.results.run_facts.cost import CUT_SHORT
 from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS, Reading, Scaling
@@ -28,7 +28,7 @@ class Scaler:
 
     def __init__(
         self,
-        lab: Lab,
+        workspace: Workspace,
         strategy: Autoscale,
         queue: str,
         team: ScaledTeam,
@@ -39,8 +39,8 @@ class Scaler:
             strategy.startup + strategy.cooldown + strategy.grace + 2 * (strategy.interval + MAX_API_DELAY)
         )
         self.patience = MAX_FRUITLESS_ROUNDS * cycle
-        self._management = lab.management
-        self._ledger = lab.ledger
+        self._management = workspace.management
+        self._ledger = workspace.ledger
         self._strategy = strategy
         self._queue = queue
         self._team = team

@@ -9,8 +9,8 @@ from labkit.base.log import logger
 from labkit.compare.fault_injection.fault_targets import FaultTarget
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import BrokerError, LabError
+from labkit.experiments.workspace import Workspace
 from labkit.faults import FAULTS
-from labkit.lab import Lab
 from labkit.results.run_facts.scaling import Shift
 
 WATCH_INTERVAL = 0.02  # seconds
@@ -43,12 +43,16 @@ class ScaledTeam:
     """
 
     def __init__(
-        self, lab: Lab, strategy: Autoscale, names: Sequence[str], start_worker: Callable[[int], object]
+        self,
+        workspace: Workspace,
+        strategy: Autoscale,
+        names: Sequence[str],
+        start_worker: Callable[[int], object],
     ) -> None:
         self.refusal: LabError | None = None
         self.error: BaseException | None = None
-        self._lab = lab
-        self._ledger = lab.ledger
+        self._workspace = workspace
+        self._ledger = workspace.ledger
         self._strategy = strategy
         self._names = list(names)
         self._start_worker = start_worker
@@ -137,7 +141,7 @@ class ScaledTeam:
         try:
             self._start_worker(self._names.index(member.name))
         except LabError as error:
-            if not isinstance(error, BrokerError) and self._lab.broker.running():
+            if not isinstance(error, BrokerError) and self._workspace.broker.running():
                 raise
             logger.debug("%s couldn't start", member.name, exc_info=True)
             self.refusal = error
@@ -157,10 +161,10 @@ class ScaledTeam:
         return True
 
     def _worker_named(self, name: str) -> FaultTarget:
-        threads = [worker for worker in self._lab.active if worker.name == name]
+        threads = [worker for worker in self._workspace.active if worker.name == name]
         if threads:
             return FaultTarget(name, thread=threads[-1])
-        return FaultTarget(name, program=self._lab.programs.get(name))
+        return FaultTarget(name, program=self._workspace.programs.get(name))
 
     def _remove_when_dismissed(self, member: _Member, worker: FaultTarget) -> None:
         while not member.should_leave.wait(WATCH_INTERVAL):

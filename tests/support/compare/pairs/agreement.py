@@ -39,7 +39,7 @@ class QueueReader(RaceObserver):
         self.observation = observation
 
     def lane_ends(self, lane):
-        self.observation.add_broker(lane.lab, lane.result.run)
+        self.observation.add_broker(lane.workspace, lane.result.run)
 
 
 def observe_race(lab, case, dot):
@@ -66,7 +66,7 @@ def observe_race(lab, case, dot):
     tasks = recipe.tasks(failing=True)
     try:
         run = run_by_hand(lab, recipe, tasks, timeout=timeout, routes=routes)
-        by_hand.add_broker(lab, run)
+        by_hand.add_broker(lab.workspace, run)
         by_hand.add_run(run, tasks, dot)
     except expected_errors as error:
         by_hand.setup["error"] = type(error).__name__

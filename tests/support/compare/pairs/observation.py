@@ -40,17 +40,17 @@ class Observation:
                 self.times[f"start of {name}"] = round((row.started - origin) / dot, 1)
                 self.times[f"end of {name}"] = round((row.ended - origin) / dot, 1)
 
-    def add_broker(self, lab, run):
+    def add_broker(self, workspace, run):
         """Add what only a real run has. Call this while its queues still exist."""
         self.setup["kinds"] = [worker.kind for worker in run.team]
         self.setup["confirms"] = bool(list(run.ledger.events({Kind.CONFIRMED})))
         self.course["adds up"] = run.counts.adds_up
-        for queue in lab.management.queues():
+        for queue in workspace.management.queues():
             name = plain(queue.name)
             if not name.endswith(".dead-letters"):
                 self.setup[f"arguments of {name}"] = plain(dict(queue.arguments))
             # Messages keep expiring after the run.
-            if "x-message-ttl" not in queue.arguments and (ready := lab.depth(queue.name)[0]):
+            if "x-message-ttl" not in queue.arguments and (ready := workspace.session.depth(queue.name)[0]):
                 self.course[f"depth of {name}"] = ready
 
 

@@ -110,8 +110,8 @@ class Witness(RaceObserver):
             if self._over.wait(0.01):
                 return
         (queue,) = lane._queues.names.values()
-        broker = lane.lab.broker
-        parameters = pika.URLParameters(lane.lab.amqp_url)
+        broker = lane.workspace.broker
+        parameters = pika.URLParameters(lane.workspace.session.amqp_url)
         path = f"queues/{quote(parameters.virtual_host, safe='')}/{quote(queue, safe='')}"
         url = f"{broker.management_url.rstrip('/').removesuffix('/api')}/api/{path}"
         with pika.BlockingConnection(parameters) as connection, requests.Session() as http:

@@ -12,11 +12,11 @@ from support.results.simulated_runs import uneven
 from support.waiting import until
 
 from labkit import tasks
-from labkit.compare import Fault, Strategy, compare
+from labkit.compare import Fault, Strategy
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
-from labkit.playground import Playground, Settings, WorkerPool, happen
+from labkit.playground import Playground, Settings
 from labkit.playground.page import Page
 
 TIMEOUT = 90  # seconds, generous for a busy machine
@@ -73,7 +73,7 @@ def test_processes_can_be_killed_frozen_and_cut_off(playground):
     assert injected == ["pause", "pause", "resume", "cut", "crash"]
     code = playground.code()
     assert 'worker_kind="processes"' in code
-    assert 'happen(lab, "cut", "worker-2"' in code and 'Fault("crash", "worker-1"' in code
+    assert 'ScheduledFault("cut", "worker-2"' in code and 'Fault("crash", "worker-1"' in code
     compile(code, "program.py", "exec")
 
 
@@ -91,14 +91,19 @@ def test_a_fault_is_injected_on_schedule(broker):
     with (
         Lab("pool", broker=broker, seconds_per_dot=0.05, progress=False, on_progress=lambda _: None) as lab,
         lab.tap(),
-        happen(lab, "swallow_ack", "worker-1", after=0.3) as happened,
     ):
         strategy, workload = Strategy(prefetch=1), tasks.equal(20, cost=4)
-        (result,) = compare(WorkerPool(lab, "processes"), [strategy], workload, 2, timeout=TIMEOUT)
+        (result,) = lab.compare(
+            [strategy],
+            workload,
+            2,
+            worker_kind="processes",
+            faults=[Fault("swallow_ack", "worker-1", after=0.3)],
+            timeout=TIMEOUT,
+        )
         (tap,) = lab.taps
         assert [fault.fault for fault in tap.struck] == ["swallow_ack"], "the processes use the open tap"
         assert tap.ledger is lab.ledger and not lab.ledger.task_ids()
-    assert happened.problem is None
     assert result.redelivered == 1, "the finished task is redelivered"
     assert "worker-1" in events(result, Kind.DISCONNECTED)
 
@@ -144,7 +149,7 @@ def test_results_that_arrive_after_the_page_has_shut_down_are_not_drawn():
         ({"faults": [Fault("slow down", "worker-1")]}, "slow down"),
     ],
 )
-def test_what_processes_cannot_do_is_refused_before_anything_runs(lab, settings, named):
-    pool = WorkerPool(lab, "processes", on_ready=lambda: pytest.fail("A worker was started."))
+def test_what_processes_cannot_do_is_refused_before_anything_runs(lab, monkeypatch, settings, named):
+    monkeypatch.setattr(lab.workspace, "lane", lambda **_: pytest.fail("A strategy began."))
     with pytest.raises(UsageError, match=named):
-        compare(pool, workload=tasks.equal(2), **settings)
+        lab.compare(workload=tasks.equal(2), worker_kind="processes", **settings)

@@ -1,0 +1,95 @@
+"""Start a lane's workers as threads, as processes behind a tap, or with the user's own command."""
+
+from collections.abc import Callable, Sequence
+from itertools import groupby
+from typing import Any
+
+import pika
+
+from labkit.base.redaction import Command
+from labkit.clients.worker_settings import options as worker_options
+from labkit.compare.preparation.entry import Entry
+from labkit.compare.preparation.planning import ComparisonPlan
+from labkit.compare.racing import own_command
+from labkit.compare.racing.lane_queues import LaneQueues
+from labkit.compare.support.checking import check_worker
+from labkit.experiments.workspace import Workspace
+from labkit.programs.program_launcher import CONSUMERS_TIMEOUT
+
+
+class LaneTeam:
+    """The workers of one lane, numbered from 0.
+
+    Attributes:
+        kind: ``"threads"``, ``"processes"`` or ``"command"``.
+        command: The command that starts one worker, if that is their kind.
+        names: The name of each worker, whether or not it has started.
+        speeds: The initial speed of each worker.
+        planned: The settings of each worker that has started, by name.
+        queues: The lane's queues.
+        route: Returns the tap that the thread with this name has to connect through, if any.
+    """
+
+    def __init__(self, workspace: Workspace, entry: Entry, plan: ComparisonPlan) -> None:
+        self.kind = "command" if entry.strategy.command else plan.worker_kind
+        self.command = Command(entry.strategy.command or plan.command)
+        self.names = list(entry.names)
+        self.speeds = list(entry.speeds)
+        self.planned: dict[str, dict[str, Any]] = {}
+        self.queues = LaneQueues(workspace, entry.strategy.queue_type, self.kind)
+        self.route: Callable[[str], pika.ConnectionParameters | None] = lambda name: None
+        self._workspace = workspace
+        self._entry = entry
+        self._plan = plan
+
+    def start(self, workers: Sequence[int]) -> None:
+        """Start these workers in order, those with the same queues and settings in one call."""
+        subscriptions = self._entry.layout.subscriptions
+        roles = {worker: (subscriptions[worker], self._settings(worker)) for worker in workers}
+        for (queues, settings), alike in groupby(workers, key=roles.__getitem__):
+            if queues:
+                self._start_alike(list(alike), queues, settings)
+
+    def join(self, name: str, queues: tuple[str, ...]) -> None:
+        """Add a worker of normal speed."""
+        worker = len(self.names)
+        self.names.append(name)
+        self.speeds.append(1.0)
+        settings = self._settings(worker)
+        if self.kind != "threads":  # the plan didn't foresee a worker that is added with a button
+            check_worker(settings, len(queues), "command" if self.kind == "command" else "processes")
+        self._start_alike([worker], queues, settings)
+
+    def _settings(self, worker: int) -> dict[str, Any]:
+        settings = self._entry.worker_settings(worker, self.speeds)
+        if self.kind == "threads" and (tap := self.route(self.names[worker])) is not None:
+            return {**settings, "parameters": tap}
+        return settings
+
+    def _start_alike(self, workers: list[int], queues: tuple[str, ...], own_settings: dict[str, Any]) -> None:
+        full_names = [self.queues.names[queue] for queue in queues]
+        names = [self.names[worker] for worker in workers]
+        speeds = [own_settings.get("speed", self.speeds[worker]) for worker in workers]
+        settings = {
+            "seconds_per_dot": self._plan.pace,
+            "latency": self._plan.latency,
+            **self.queues.prepare_worker(queues, own_settings),
+            "speed": speeds,
+        }
+        self.planned |= dict.fromkeys(names, own_settings)
+        experiment = self._workspace.experiment
+        loads = self._plan.loads
+        waiting: dict[str, Any] = {"timeout": CONSUMERS_TIMEOUT, "parameters": None}
+        if self.kind == "threads":
+            self._workspace.workers(len(workers), full_names, names=names, loads=loads, **settings)
+        elif self.kind == "processes":
+            options = {field.name: settings[field.name] for field in worker_options()}
+            for name, speed in zip(names, speeds, strict=True):
+                own = {**options, "speed": speed}
+                experiment.add_processes(1, full_names[0], own, names=[name], loads=loads, **waiting)
+        else:
+            words = own_command.command_words(self.command, full_names[0], settings["prefetch"])
+            # Without a count, the copies subscribe in order, as threads do.
+            experiment.add_programs(
+                words, None, names=names, consumers=full_names[0], use_tap=True, **waiting
+            )
