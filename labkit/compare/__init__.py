@@ -6,8 +6,9 @@ same kind of result without a broker, for workloads that are too long to run, an
 across seeds and across the values of one setting.
 """
 
-# `compare` takes `strategies` and a scenario through `preparation` and then `racing`, with `fault_injection` alongside.
-# `simulation` takes them through the `model` instead, and `studies` repeats either.
+# `arguments` turns `strategies` and a scenario into a `setup`.
+# `compare` takes the setup through `preparation` and then `racing`, with `fault_injection` alongside.
+# `simulation` takes it through the `model` instead, and `studies` varies it for either.
 # `model_check` checks the model on a broker, for plans and studies.
 # `support` says which settings take effect where.
 

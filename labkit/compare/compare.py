@@ -4,18 +4,18 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
 from labkit.base import checks
-from labkit.base.redaction import Command
+from labkit.base.log import logger
 from labkit.base.words import split_words
+from labkit.compare.arguments import checked_setup
 from labkit.compare.fault_injection.fault_clock import check_broker_fault
-from labkit.compare.preparation.planning import ANNOUNCED_FROM, ComparisonPlan, defaults_of, plan_comparison
-from labkit.compare.racing.measurement import measure
+from labkit.compare.preparation.planning import ANNOUNCED_FROM, ComparisonPlan, plan_comparison
 from labkit.compare.racing.race import Race, RaceHost, RaceObserver
-from labkit.compare.racing.worker_kinds import WorkerKind, check_kind, check_plan
-from labkit.compare.saving import file_names, save
+from labkit.compare.racing.worker_kinds import WorkerKind, check_plan
 from labkit.compare.scenarios import Focus, Scenario
+from labkit.compare.setup import ComparisonSetup
 from labkit.compare.strategies.layout import BrokerFeatures
-from labkit.compare.strategies.strategy import Strategy, checked_strategies
-from labkit.compare.turns import ONLY_THREADS_RACE, check_room, connection_obstacle
+from labkit.compare.strategies.strategy import Strategy
+from labkit.compare.turns import check_room, connection_obstacle
 from labkit.errors import UsageError
 from labkit.experiments import hash_exchange
 from labkit.experiments.fault_schedule import Fault
@@ -24,8 +24,6 @@ from labkit.faults import JOIN
 from labkit.programs.program_lookup import command_line
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.tasks import Task
-
-__all__ = ["compare", "file_names", "measure", "save"]
 
 
 @checks.known_settings()
@@ -62,57 +60,47 @@ def compare(
         UsageError: A setting is invalid or misspelled, or a strategy can't be used here.
         WaitTimeoutError: A run didn't finish in time.
     """
-    strategies = checked_strategies(defaults_of(scenario).strategies if strategies is None else strategies)
+    arguments = {
+        name: value for name, value in locals().items() if name not in ("lab", "observers", "on_progress")
+    }
+    if seconds_per_dot is None and scenario is None:
+        arguments["seconds_per_dot"] = lab.workspace.seconds_per_dot
+    setup = checked_setup(**arguments)
+    if seconds_per_dot is None and setup.worker_kind == "command":
+        # The lab doesn't know how long a command takes for a task, so there is no ideal time to compare with.
+        setup = replace(setup, pace=0.0)
+    return run_comparison(lab, setup, observers, on_progress)
+
+
+def run_comparison(
+    lab: RaceHost,
+    setup: ComparisonSetup,
+    observers: Iterable[RaceObserver] = (),
+    on_progress: Callable[[str], object] = logger.debug,
+) -> Comparison:
+    """Plan the setup for the lab's broker, run it, and return the results. It raises the same errors as ``compare``."""
     workspace = lab.workspace
     observers = [*observers, *lab.race_observers]
-    if worker_kind is None:
-        worker_kind = "command" if command else "threads"
-    check_kind(worker_kind, command, strategies)
-    if all(strategy.command for strategy in strategies):
-        worker_kind, command = "command", strategies[0].command
-    command = Command(command)
-    if seconds_per_dot is None and worker_kind == "command":
-        # The lab doesn't know how long a command takes for a task, so there is no ideal time to compare with.
-        seconds_per_dot = 0.0
-    elif seconds_per_dot is None and scenario is None:
-        seconds_per_dot = workspace.seconds_per_dot
-    if timeout is not None:
-        checks.seconds("timeout", timeout)
+    broker = BrokerFeatures(workspace.session.version, hash_exchange.is_available(workspace.session))
+    needs_turns = any(observer.needs_turns for observer in observers)
     plan = plan_comparison(
-        strategies,
-        workload,
-        workers,
-        scenario=scenario,
-        speeds=speeds,
-        names=names,
-        seconds_per_dot=seconds_per_dot,
-        latency=latency,
-        faults=faults,
-        focus=focus,
-        title=title,
-        in_turn=in_turn,
-        repeat=repeat,
-        speed_up=speed_up,
-        baseline=baseline,
-        broker=BrokerFeatures(workspace.session.version, hash_exchange.is_available(workspace.session)),
-        obstacle=_obstacle(worker_kind, observers),
+        setup, broker, "a custom view can follow only one run at a time" if needs_turns else ""
     )
-    plan = replace(plan, worker_kind=worker_kind, command=command, loads=loads, timeout=timeout)
-    warnings = check_plan(plan, worker_kind, command)
-    for strategy in strategies:
-        if strategy.command or worker_kind == "command":
-            command_line(split_words(strategy.command or command), ())  # refuses a missing program
-    if worker_kind == "threads":
+    warnings = check_plan(plan, setup.worker_kind, setup.command)
+    for strategy in setup.strategies:
+        if strategy.command or setup.worker_kind == "command":
+            command_line(split_words(strategy.command or setup.command), ())  # refuses a missing program
+    if setup.worker_kind == "threads":
         check_room(max(len(entry.speeds) for entry in plan.entries), plan.latency)
     for fault in plan.faults:
         check_broker_fault(workspace, fault.kind)
-    if plan.races and in_turn is None:
+    if plan.races and setup.in_turn is None:
         plan = _within_connection_limit(plan, workspace)
     for warning in warnings:
         on_progress(warning)
     if plan.shortage:
         on_progress(plan.shortage)
-    if plan.is_too_long and worker_kind != "command":
+    if plan.is_too_long and setup.worker_kind != "command":
         on_progress(f"{plan} {_model_offer(plan)}")
     elif plan.seconds >= ANNOUNCED_FROM:
         on_progress(str(plan))
@@ -130,15 +118,6 @@ def _model_offer(plan: ComparisonPlan) -> str:
         "To simulate it instead, interrupt it and call labkit.compare.simulate(strategies, workload, workers)."
         ' To find out how many workers each strategy needs, call labkit.plan.plan(workload, strategies="all").'
     )
-
-
-def _obstacle(worker_kind: str, observers: Sequence[RaceObserver]) -> str:
-    """Return why strategies can't run at the same time with these workers; "" if they can."""
-    if worker_kind != "threads":
-        return ONLY_THREADS_RACE
-    if any(observer.needs_turns for observer in observers):
-        return "a custom view can follow only one run at a time"
-    return ""
 
 
 def _within_connection_limit(plan: ComparisonPlan, workspace: Workspace) -> ComparisonPlan:

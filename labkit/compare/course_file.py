@@ -10,6 +10,7 @@ from types import ModuleType
 from typing import Any
 
 from labkit.base import checks
+from labkit.compare.arguments import checked_setup
 from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.scenarios import BUILT_IN_SCENARIOS, SCENARIOS, Scenario
 from labkit.compare.strategies.strategy import STRATEGIES, Strategy, with_settings
@@ -89,7 +90,7 @@ def _load(path: Path) -> CourseContents:
                 )
         for name, scenario in contents.scenarios.items():
             try:
-                plan_comparison(scenario=scenario, simulated=True)
+                plan_comparison(checked_setup(scenario=scenario, simulated=True))
             except Exception as error:
                 raise file_error(path, error, f"The scenario {name!r} in {path.name}") from error
     except UsageError:

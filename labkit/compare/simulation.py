@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from labkit.base import checks
+from labkit.compare.arguments import checked_setup
 from labkit.compare.prediction import predicted
 from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.scenarios import Focus, Scenario
@@ -49,20 +50,5 @@ def simulate(
         >>> [round(result.makespan / 3600, 1) for result in comparison]
         [4.0, 2.0]
     """
-    plan = plan_comparison(
-        strategies,
-        workload,
-        workers,
-        scenario=scenario,
-        speeds=speeds,
-        names=names,
-        seconds_per_dot=seconds_per_dot,
-        latency=latency,
-        faults=faults,
-        focus=focus,
-        title=title,
-        baseline=baseline,
-        simulated=True,
-        overhead=overhead,
-    )
-    return predicted(plan)
+    setup = checked_setup(**locals(), simulated=True)
+    return predicted(plan_comparison(setup))

@@ -1,9 +1,10 @@
 """Run one comparison in an open lab, and inject faults into it by hand."""
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from dataclasses import replace
 
 from labkit.compare import Comparison, Fault, Lane, Race, RaceObserver
+from labkit.compare.compare import run_comparison
 from labkit.errors import UsageError
 from labkit.experiments.fault_schedule import ScheduledFault
 from labkit.experiments.workspace import Workspace
@@ -29,16 +30,8 @@ class RaceSession(RaceObserver):
 
     def run(self, observers: Sequence[RaceObserver]) -> None:
         """Run every strategy. Raises CancelledError if the lab is cancelled or a cell is interrupted."""
-        settings = self._settings
-        tasks = settings._compare_tasks()
-        arguments: dict[str, Any] = settings._compare_arguments() | {"timeout": RUN_TIMEOUT}
-        self.lab.compare(
-            settings.runnable_strategies(),
-            tasks,
-            **arguments,
-            observers=[self, *observers],
-            on_progress=lambda _: None,
-        )
+        setup = replace(self._settings._race_setup(), timeout=RUN_TIMEOUT)
+        run_comparison(self.lab, setup, [self, *observers])
 
     @property
     def results(self) -> Comparison | None:

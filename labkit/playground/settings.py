@@ -8,15 +8,15 @@ from typing import Any
 from labkit.base import checks
 from labkit.base.redaction import Command
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
-from labkit.compare.preparation.planning import MAX_LATENCY, checked_focus
+from labkit.compare.arguments import MAX_LATENCY, checked_setup
 from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
 from labkit.compare.racing.worker_kinds import check_kind, check_plan, fault_refusal
 from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
+from labkit.compare.setup import ComparisonSetup
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.strategy import with_settings
 from labkit.compare.support.checking import USE_THREADS
-from labkit.compare.turns import ONLY_THREADS_RACE
 from labkit.errors import SavedRunError, UsageError
 from labkit.experiments.fault_schedule import ScheduledFault, never_ends
 from labkit.faults import JOIN
@@ -163,10 +163,6 @@ class Settings:
 
     # --- what runs ---------------------------------------------------------------------------
 
-    def runnable_strategies(self) -> list[Strategy]:
-        """Return the strategies as a list for ``compare``."""
-        return list(self.strategies)
-
     def _worker_kinds(self) -> set[str]:
         """Return the kinds of worker that the strategies run."""
         return worker_kinds(self.strategies, self.worker_kind)
@@ -243,19 +239,25 @@ class Settings:
             ]
         return {**arguments, "speed_up": factor}
 
-    def _compare_arguments(self) -> dict[str, Any]:
-        """Return the arguments for ``_compare_tasks()``, including those that choose the kind of worker."""
-        arguments = self._sped_up_arguments()
-        if self.worker_kind != "threads":
-            arguments["worker_kind"] = self.worker_kind
+    def _worker_arguments(self) -> dict[str, Any]:
+        """Return the arguments that choose the kind of worker."""
         if self.worker_kind == "command":
-            arguments["command"] = self.command
+            return {"worker_kind": "command", "command": self.command}
+        return {} if self.worker_kind == "threads" else {"worker_kind": self.worker_kind}
+
+    def _compare_arguments(self) -> dict[str, Any]:
+        """Return the arguments that run ``_compare_tasks()`` on a broker."""
+        arguments = self._sped_up_arguments() | self._worker_arguments()
         if "command" in self._worker_kinds():
             arguments["timeout"] = MAX_RUN_SECONDS
         # A command's pace is unknown, but arrivals can't be fitted to a utilization without assuming one.
         if self._worker_kinds() == {"command"} and self.workload != POISSON:
             arguments["seconds_per_dot"] = 0
         return arguments
+
+    def _race_setup(self) -> ComparisonSetup:
+        """Return the setup that the program from ``code()`` runs."""
+        return checked_setup(self.strategies, self._compare_tasks(), **self._compare_arguments())
 
     def code(self, injected_faults: tuple[ScheduledFault, ...] = ()) -> str:
         """Return a Python program that runs this comparison, with the ``injected_faults`` added to its faults."""
@@ -268,7 +270,7 @@ class Settings:
         if self.workload == FILE and self._worker_kinds() == {"command"}:
             # ``compare`` gets no pace with which to convert the file's seconds to dots.
             workload += f".tasks(seconds_per_dot={self.seconds_per_dot!r})"
-        return program(self.runnable_strategies(), workload, settings._compare_arguments())
+        return program(self.strategies, workload, settings._compare_arguments())
 
     # --- checking ----------------------------------------------------------------------------
 
@@ -296,10 +298,9 @@ class Settings:
 
     def _warnings(self, plan: ComparisonPlan) -> list[str]:
         """Return a sentence about each setting that won't take effect. Raise UsageError if the plan can't run."""
-        command = self.command if self.worker_kind == "command" else ""
         with self._naming_the_setting():
             # The banner already says that a command's pace is only an assumption.
-            return check_plan(replace(plan, pace=0.0), self.worker_kind, command)
+            return check_plan(replace(plan, pace=0.0), plan.worker_kind, plan.command)
 
     def outline(self) -> ComparisonPlan | RoughPlan:
         """Return the plan, or only a rough one for a large file. It may be too long to race.
@@ -314,8 +315,6 @@ class Settings:
     def _check_controls(self) -> None:
         self._check_workers()
         self._check_strategies()
-        if self.focus:
-            checked_focus(self.focus)
         for fault in self.faults:
             if problem := fault.problem():
                 raise UsageError("A scheduled fault is invalid.", do=problem, field="scheduled_faults")
@@ -356,29 +355,23 @@ class Settings:
         for name, problem in self.problems().items():
             raise UsageError(f"{name}: {problem}", field=name)
 
+    def _setup(self, workload: Iterable[Task] | None) -> ComparisonSetup:
+        """Return the setup to plan. Its estimates assume that a command keeps to ``seconds_per_dot``."""
+        arguments = self._sped_up_arguments() | self._worker_arguments()
+        return checked_setup(self.strategies, workload, **arguments, simulated=self.simulated)
+
     def _plan(self, broker: BrokerFeatures | None) -> ComparisonPlan:
-        obstacle = "" if self.worker_kind == "threads" else ONLY_THREADS_RACE
-        tasks = self._compare_tasks()
-        return plan_comparison(
-            self.runnable_strategies(),
-            tasks,
-            **self._sped_up_arguments(),
-            broker=broker,
-            obstacle=obstacle,
-            simulated=self.simulated,
-        )
+        return plan_comparison(self._setup(self._compare_tasks()), broker)
 
     def _rough_plan(self, broker: BrokerFeatures | None) -> RoughPlan | None:
         """Return a rough plan for a file with too many tasks, or too long a task, to plan a race right away."""
         if self.workload != FILE or not self.seconds_per_dot:
             return None
         workload = self.source.recorded().faster(1 / self._speed_up())
-        arguments = self._sped_up_arguments()
-        dot = workload.seconds_per_dot(arguments["seconds_per_dot"])
-        if len(workload) <= MAX_REPLAYED_TASKS and dot == arguments["seconds_per_dot"]:
+        setup = self._setup(workload)
+        if len(workload) <= MAX_REPLAYED_TASKS and setup.pace == self._dot() * self._speed_up():
             return None
-        arguments |= {"seconds_per_dot": dot, "broker": broker, "simulated": self.simulated}
-        return rough_plan(workload, strategies=self.runnable_strategies(), **arguments)
+        return rough_plan(setup, broker)
 
     def _max_workers(self) -> int:
         if self.simulated:

@@ -26,9 +26,10 @@ from labkit.bench import (
 from labkit.bench.costs import Setting, Workers
 from labkit.bench.results import Timing
 from labkit.commands import cli
-from labkit.compare import STRATEGIES, Strategy, plan_comparison, simulate
+from labkit.compare import STRATEGIES, Strategy, simulate
 from labkit.errors import LabError, UsageError
 from labkit.tasks import WORKLOADS
+from tests.support.compare.plans import plan_for
 
 MEASURE_KEYS = {"name", "value", "unit", "limit", "met"}
 RATIO_KEYS = {
@@ -319,4 +320,4 @@ def test_the_model_can_simulate_every_scenario_that_it_is_measured_on():
     scenarios = model_accuracy.built_in_scenarios()
     assert len(scenarios) >= 5
     for scenario in scenarios:
-        plan_comparison(scenario=scenario, simulated=True).check_model()
+        plan_for(scenario=scenario, simulated=True).check_model()

@@ -9,9 +9,10 @@ from support.runner import undecided
 
 from labkit.charts.drawing.chart_input import ChartInput
 from labkit.charts.worker_loads.loads_team import series_of
-from labkit.compare import SCENARIOS, plan_comparison
+from labkit.compare import SCENARIOS
 from labkit.loads.readings import FAST_LAG, SAMPLE_DELAY
 from labkit.results.comparisons.comparison import Comparison
+from tests.support.compare.plans import plan_for
 
 MAX_RACE_SECONDS = 21.5
 MAX_SCALED_RACE_SECONDS = 25  # a task has to outlast the API's delay and the scaler's timers
@@ -39,7 +40,7 @@ BEST = {
 @pytest.mark.quick
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_a_scenario_is_short_enough_to_watch_and_long_enough_to_chart(name):
-    plan = plan_comparison(scenario=name)
+    plan = plan_for(scenario=name)
     assert plan.races
     assert plan.seconds <= (MAX_SCALED_RACE_SECONDS if name == "autoscale" else MAX_RACE_SECONDS)
     charted = [entry.seconds for entry in plan.entries if entry.seconds * MANY_TIMES > plan.seconds + 0.1]
@@ -49,7 +50,7 @@ def test_a_scenario_is_short_enough_to_watch_and_long_enough_to_chart(name):
 
 @pytest.mark.quick
 def test_hashing_gives_every_worker_enough_work_to_show():
-    plan = plan_comparison(["queue-per-worker"], scenario="order")
+    plan = plan_for(["queue-per-worker"], scenario="order")
     seconds = Counter()
     for task in plan.tasks:
         seconds[plan.entries[0].layout.destinations[task.id].queue] += task.cost * plan.pace

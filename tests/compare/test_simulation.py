@@ -6,10 +6,11 @@ import numpy as np
 import pytest
 
 from labkit import Strategy, charts, tasks
-from labkit.compare import SCENARIOS, STRATEGIES, Comparison, Fault, Result, plan_comparison, simulate
+from labkit.compare import SCENARIOS, STRATEGIES, Comparison, Fault, Result, simulate
 from labkit.errors import UsageError
 from labkit.results.one_run.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload
+from tests.support.compare.plans import plan_for
 
 
 def test_a_verdict_and_its_chart_do_not_write_the_record():
@@ -57,7 +58,7 @@ def with_settings(settings):
     ],
 )
 def test_what_the_model_would_ignore_is_refused_by_name(strategy, named):
-    assert plan_comparison([strategy], scenario="uneven").seconds > 0
+    assert plan_for([strategy], scenario="uneven").seconds > 0
     with pytest.raises(UsageError, match=named):
         simulate([strategy], scenario="uneven")
 
@@ -72,7 +73,7 @@ def test_faults_and_cpu_bound_tasks_are_refused_by_name():
 def test_the_model_takes_more_queues_than_a_race():
     workload = [tasks.timed(1, key=f"customer {number}") for number in range(100)]
     with pytest.raises(UsageError, match="100 queues"):
-        plan_comparison(["queue-per-customer"], workload)
+        plan_for(["queue-per-customer"], workload)
     assert simulate(["queue-per-customer"], workload)[0].done == 100
 
 
@@ -82,12 +83,12 @@ def test_the_model_takes_more_queues_than_a_race():
 )
 def test_a_shortage_names_the_workers_that_keep_up(workers, strategy, is_short):
     workload = [tasks.timed(10, delay=1) for _ in range(501)]
-    shortage = plan_comparison([strategy], workload, workers, seconds_per_dot=1).shortage
+    shortage = plan_for([strategy], workload, workers, seconds_per_dot=1).shortage
     assert ("about 11 workers" in shortage) == bool(shortage) == is_short
 
 
 def test_no_built_in_scenario_has_too_few_workers():
-    assert not any(plan_comparison(scenario=name).shortage for name in SCENARIOS)
+    assert not any(plan_for(scenario=name).shortage for name in SCENARIOS)
 
 
 def test_a_recorded_task_can_last_for_days():

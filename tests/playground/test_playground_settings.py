@@ -34,10 +34,10 @@ def described(plan):
 def test_the_program_and_the_saved_settings_describe_the_same_comparison(settings):
     assert Settings.from_dict(json.loads(json.dumps(settings.to_dict()))) == settings
     # The program, with a plan in place of the lab
-    source = settings.code().replace("lab.compare(", "plan_comparison(").replace('Lab("playground")', "None")
+    source = settings.code().replace("lab.compare(", "plan_for(").replace('Lab("playground")', "None")
     source = source.replace("with live.watch(lab):", "if True:").partition("print(")[0]
     names = {}
-    exec(f"from labkit.compare import plan_comparison\n{source}", names)
+    exec(f"from tests.support.compare.plans import plan_for\n{source}", names)
     assert described(names["results"]) == described(settings.plan())
 
 

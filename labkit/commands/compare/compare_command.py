@@ -14,10 +14,9 @@ An impossible combination or an unusable file gives exit status 2.
 """
 
 import argparse
-from collections.abc import Mapping
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from labkit.base.progress import say, waiting
 from labkit.base.words import listed
@@ -30,19 +29,21 @@ from labkit.commands.compare.compare_output import (
     print_saved,
     say_wrapped,
 )
-from labkit.commands.compare.compare_settings import DEFAULT_WORKLOAD, has_file, settings_of
+from labkit.commands.compare.compare_settings import DEFAULT_WORKLOAD, settings_of
 from labkit.commands.compare.reading_options import add_reading, add_speeds
 from labkit.commands.shared import arguments
 from labkit.commands.shared.invalid_arguments import blaming_arguments
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
-lazy from labkit.compare import Comparison, ComparisonPlan, Race, RaceObserver, load_course, save
+lazy from labkit.compare import Comparison, ComparisonPlan, Race, RaceObserver, Strategy, load_course, save
+lazy from labkit.compare.arguments import checked_setup
+lazy from labkit.compare.compare import run_comparison
 lazy from labkit.compare.prediction import predicted
-lazy from labkit.compare.preparation.planning import ANNOUNCED_FROM, defaults_of
+lazy from labkit.compare.preparation.planning import ANNOUNCED_FROM, plan_comparison
 lazy from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
 lazy from labkit.compare.saving import check_folder
+lazy from labkit.compare.setup import ComparisonSetup
 lazy from labkit.compare.strategies.scaling.strategy import Autoscale
-lazy from labkit.compare.turns import ONLY_THREADS_RACE
 lazy from labkit.tasks.reading.recorded import RecordedWorkload
 lazy from labkit.tools.plan.worker_counts import MAX_STAND_INS
 
@@ -141,24 +142,29 @@ def run(args: argparse.Namespace) -> int:
         if args.simulate:
             long_comparison.refuse_race_options(args)
         settings = settings_of(args)
-        _refuse_options_for_scaling(args, settings)
+        strategies = settings["strategies"]
+        _refuse_options_for_scaling(args, strategies)
         _refuse_unused_options(args)
-        if args.worker_command is not None or any(compare_own_worker.commands_of(args, settings)):
+        has_command = args.worker_command is not None or any(strategy.command for strategy in strategies)
+        if has_command:
             compare_own_worker.refuse_options(args)
     if args.vary or args.seeds:
         compare_study.run(args, settings)
-    elif args.simulate:
-        _simulate(args, settings)
+        return 0
+    with blaming_arguments():
+        setup = checked_setup(**settings, simulated=args.simulate)
+    if args.simulate:
+        _simulate(args, setup)
     else:
-        _race_or_simulate(args, settings)
+        _race_or_simulate(args, setup, has_command=has_command)
     return 0
 
 
-def _refuse_options_for_scaling(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
+def _refuse_options_for_scaling(args: argparse.Namespace, strategies: Sequence[Strategy]) -> None:
     """Raise UsageError if a strategy uses autoscaling, and options for the model or for curves are given."""
     names = ("simulate", "overhead", "vary", "seeds", "measure")
     options = [f"--{name}" for name in names if getattr(args, name)]
-    for strategy in settings.get("strategies") or defaults_of(args.scenario).strategies:
+    for strategy in strategies:
         if options and isinstance(strategy, Autoscale):
             do = f"Leave out {listed(options)} to race it on the broker."
             if args.vary:
@@ -178,13 +184,12 @@ def _refuse_unused_options(args: argparse.Namespace) -> None:
         raise UsageError("--overhead applies only to the model, not to a real broker.", do="Add --simulate.")
 
 
-def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
+def _race_or_simulate(args: argparse.Namespace, setup: ComparisonSetup, *, has_command: bool) -> None:
     """Check, describe and run the race, unless it is so long that the user would rather simulate it."""
     with blaming_arguments():
-        has_command = any(compare_own_worker.commands_of(args, settings))
-        plan = _plan({**settings, "obstacle": ONLY_THREADS_RACE if has_command else ""})
+        plan = _plan(setup)
         sample = plan if isinstance(plan, ComparisonPlan) else plan.sample
-        warnings = compare_own_worker.warnings(args, sample)
+        warnings = compare_own_worker.warnings(sample)
         if args.save is not None:  # before a long run, not after it
             check_folder(args.save, [strategy.label for strategy in plan.strategies])
     if isinstance(plan, ComparisonPlan):
@@ -196,35 +201,34 @@ def _race_or_simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> 
     for warning in warnings:
         say_wrapped(f"Warning: {warning}")
     if plan.is_too_long and not args.yes:
-        if long_comparison.prefers_model(plan, args, is_file=_has_arrival_file(args, settings)):
-            _simulate(args, settings)
+        if long_comparison.prefers_model(plan, args, is_file=_has_arrival_file(setup)):
+            _simulate(args, setup.for_model())
             return
     elif plan.seconds >= ANNOUNCED_FROM:
         say_wrapped(long_comparison.estimate(plan, args))
-    _race(args, compare_own_worker.race_settings(args, settings, plan.seconds), warnings)
+    if has_command:
+        setup = compare_own_worker.for_race(setup, plan.seconds)
+    _race(args, setup, warnings)
 
 
-def _plan(settings: Mapping[str, Any]) -> ComparisonPlan | RoughPlan:
+def _plan(setup: ComparisonSetup) -> ComparisonPlan | RoughPlan:
     """Return the plan for the race; only a rough one if that is enough to rule out a large file."""
-    from labkit.compare import plan_comparison
-
-    workload = settings.get("workload")
-    if isinstance(workload, RecordedWorkload) and len(workload) > MAX_REPLAYED_TASKS:
-        rough = rough_plan(**settings)
+    if len(setup.workload) > MAX_REPLAYED_TASKS:
+        rough = rough_plan(setup)
         if rough is not None and rough.is_too_long:
             return rough
     with waiting("Estimating how long the comparison takes"):
-        return plan_comparison(**settings)
+        return plan_comparison(setup)
 
 
-def _race(args: argparse.Namespace, settings: Mapping[str, Any], printed_warnings: list[str]) -> None:
+def _race(args: argparse.Namespace, setup: ComparisonSetup, printed_warnings: list[str]) -> None:
     from labkit.lab import Lab
 
     class BrokerWarnings(RaceObserver):
         """Print the warnings that depend on RabbitMQ's version and plugins."""
 
         def race_begins(self, race: Race) -> None:
-            for warning in compare_own_worker.warnings(args, race._plan):
+            for warning in compare_own_worker.warnings(race._plan):
                 if warning not in printed_warnings:
                     printed_warnings.append(warning)
                     say_wrapped(f"Warning: {warning}")
@@ -236,20 +240,14 @@ def _race(args: argparse.Namespace, settings: Mapping[str, Any], printed_warning
         blaming_arguments(),
     ):
         # The estimate and any shortage of workers have already been printed.
-        comparison = lab.compare(**settings, observers=[BrokerWarnings()], on_progress=lambda _: None)
+        comparison = run_comparison(lab, setup, [BrokerWarnings()])
     print_results(comparison, details=args.details)
     _save(comparison, args.save, args.details)
 
 
-def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
-    from labkit.compare import plan_comparison
-
-    # These can only be left over from a race that the user has decided against.
-    shared = {
-        name: value for name, value in settings.items() if name not in ("in_turn", "speed_up", "repeat")
-    }
+def _simulate(args: argparse.Namespace, setup: ComparisonSetup) -> None:
     with blaming_arguments(), waiting("Simulating"):
-        plan = plan_comparison(**shared, simulated=True)
+        plan = plan_comparison(setup)
         if plan.faults:
             raise UsageError(
                 f"The model can't simulate faults, such as {plan.faults[0].what!r}.",
@@ -262,13 +260,13 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
         say_wrapped(f"{plan.title}: {plan.description}")
     print_results(comparison, details=args.details)
     _save(comparison, args.save, args.details)
-    if _has_arrival_file(args, settings) and long_comparison.can_plan(args):
+    if _has_arrival_file(setup) and long_comparison.can_plan(args):
         say(f"{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")
 
 
-def _has_arrival_file(args: argparse.Namespace, settings: Mapping[str, Any]) -> bool:
+def _has_arrival_file(setup: ComparisonSetup) -> bool:
     """Return True if the workload is a file on which ``plan`` can compare strategies."""
-    return has_file(args) and settings["workload"].stand_in_share <= MAX_STAND_INS
+    return isinstance(setup.workload, RecordedWorkload) and setup.workload.stand_in_share <= MAX_STAND_INS
 
 
 def _save(comparison: Comparison, folder: Path | None, details: bool) -> None:

@@ -14,8 +14,7 @@ from labkit.errors import UsageError
 lazy from labkit.commands.compare.fault_option import parse_faults, parse_latency
 lazy from labkit.commands.compare.strategy_option import parse_strategies
 lazy from labkit.compare import Strategy
-lazy from labkit.compare.preparation.planning import DEFAULT_STRATEGIES
-lazy from labkit.compare.scenarios import scenario_of
+lazy from labkit.compare.arguments import defaults_of
 lazy from labkit.tasks.typed_costs import looks_like_costs
 lazy from labkit.tasks.typed_durations import parse_duration
 
@@ -24,8 +23,8 @@ MAX_TITLE_LENGTH = 40  # characters
 
 
 def settings_of(args: argparse.Namespace) -> dict[str, Any]:
-    """Return the options that were given, as arguments of ``compare``."""
-    strategies = parse_strategies(args.strategy) if args.strategy else None
+    """Return the options that were given, as arguments of ``checked_setup``."""
+    strategies = parse_strategies(args.strategy) if args.strategy else defaults_of(args.scenario).strategies
     settings = {
         "scenario": args.scenario,
         "strategies": strategies,
@@ -40,23 +39,23 @@ def settings_of(args: argparse.Namespace) -> dict[str, Any]:
         "in_turn": args.in_turn,
         "speed_up": args.speed_up,
         "repeat": args.repeat,
+        "worker_kind": None if args.worker_command is None else "command",
+        "command": args.worker_command,
         **_workload_settings(args),
     }
     return {name: value for name, value in settings.items() if value is not None}
 
 
-def _baseline(args: argparse.Namespace, strategies: Sequence[Strategy] | None) -> int | str:
+def _baseline(args: argparse.Namespace, strategies: Sequence[Strategy]) -> int | str:
     """Return ``--baseline`` as an argument of ``compare``, which counts from 0 and doesn't read strategy files."""
     text: str = args.baseline
     if text in (args.strategy or ()):
         return args.strategy.index(text)
     if not text.isdecimal():
         return text
-    if strategies is None and args.scenario is not None:
-        strategies = scenario_of(args.scenario).strategies
-    if any(strategy.label == text for strategy in strategies or ()):
+    if any(strategy.label == text for strategy in strategies):
         return text
-    positions = [str(number) for number in range(1, len(strategies or DEFAULT_STRATEGIES) + 1)]
+    positions = [str(number) for number in range(1, len(strategies) + 1)]
     if text not in positions:
         raise UsageError(
             f"There is no strategy at position {called(text)} to use as the baseline.",
@@ -85,16 +84,10 @@ def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
     title = " ".join([kind, *text.split()])
     if len(title) > MAX_TITLE_LENGTH:
         title = called(title.partition(":")[0], MAX_TITLE_LENGTH)
-    return {"workload": tasks.from_text(text, seconds_per_dot=_seconds_per_dot(args)), "title": title}
-
-
-def _seconds_per_dot(args: argparse.Namespace) -> float:
-    """Return how long a dot will take in the comparison."""
-    from labkit.compare.scenarios import SECONDS_PER_DOT, scenario_of
-
-    if args.seconds_per_dot is not None:
-        return float(args.seconds_per_dot)
-    return SECONDS_PER_DOT if args.scenario is None else scenario_of(args.scenario).seconds_per_dot
+    pace = (
+        defaults_of(args.scenario).seconds_per_dot if args.seconds_per_dot is None else args.seconds_per_dot
+    )
+    return {"workload": tasks.from_text(text, seconds_per_dot=pace), "title": title}
 
 
 def has_file(args: argparse.Namespace) -> bool:
@@ -112,17 +105,13 @@ def _is_file_name(text: str) -> bool:
 
 
 def _file_settings(args: argparse.Namespace) -> dict[str, Any]:
-    from labkit.tasks.reading.recorded import SECONDS_PER_DOT
-
     workload = read_workload(args.workload, args)
     say_wrapped(f"{workload.understood}.")
     for caveat in workload.caveats:
         say_wrapped(caveat.text("command line"))
-    settings: dict[str, Any] = {"workload": workload, "title": Path(args.workload).name}
-    usual_dot = SECONDS_PER_DOT if args.scenario is None else scenario_of(args.scenario).seconds_per_dot
-    # A file has seconds, so any length of a dot will do, provided that its longest task isn't too many dots.
-    settings["seconds_per_dot"] = workload.seconds_per_dot(args.seconds_per_dot or usual_dot)
-    return settings
+    # A file has seconds, so any length of a dot will do, except for 0.
+    pace = args.seconds_per_dot or None
+    return {"workload": workload, "title": Path(args.workload).name, "seconds_per_dot": pace}
 
 
 def _workers(text: str | None) -> int | None:

@@ -23,20 +23,17 @@ lazy from labkit.compare.studies.running import racing_seconds
 lazy from labkit.compare.studies.study import racing_notice, run_with_progress
 lazy from labkit.results.curves import curves, tables
 
-RACE_OPTIONS = ("in_turn", "speed_up")
-
 
 def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     """Run the study, print its result, and save it if ``--save`` is given."""
     from labkit.lab import Lab
 
-    options = {name: settings[name] for name in RACE_OPTIONS if name in settings}
     with blaming_arguments():
         design = _design(args, settings)
         if args.save is not None:
             check_destination(args.save / files.TABLE_FILE, files.SAVED_STUDY, files.OTHER_FILES)
         say_wrapped(design.description)
-        _confirm_racing(args, design, options)
+        _confirm_racing(args, design)
     with contextlib.ExitStack() as cleanup:
         lab = None
         if not args.simulate:
@@ -45,7 +42,7 @@ def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
                 Lab("compare", broker=broker, progress=False, on_progress=arguments.say_if_unusual)
             )
         with blaming_arguments():
-            study = run_with_progress(design, lab, options)
+            study = run_with_progress(design, lab)
     _print_study(study, details=args.details)
     if args.save is None:
         say("\nAdd --save DIR for the chart and curves.csv, which has every measure.")
@@ -64,20 +61,19 @@ def _design(args: argparse.Namespace, settings: Mapping[str, Any]) -> Design:
     if others:
         do = "For a second setting, add strategies, as in --strategy prefetch=1 --strategy prefetch=5."
         raise UsageError("--vary can be given only once.", do=do)
-    shared = {name: value for name, value in settings.items() if name not in RACE_OPTIONS}
     if not has_file(args):
         # A study has its own defaults for the workload.
-        shared |= {"workload": args.workload, "title": None}
-    return design_study(**shared, vary=vary, seeds=args.seeds, measure=args.measure)
+        settings = {**settings, "workload": args.workload, "title": None}
+    return design_study(**settings, vary=vary, seeds=args.seeds, measure=args.measure)
 
 
-def _confirm_racing(args: argparse.Namespace, design: Design, options: Mapping[str, Any]) -> None:
+def _confirm_racing(args: argparse.Namespace, design: Design) -> None:
     """Say how long it takes if every point has to be raced. Raise UsageError if the user doesn't want that."""
     if design.obstacle is None:
         return
     if args.simulate:
         raise UsageError(design.obstacle.what, do="Leave out --simulate to race every point on the broker.")
-    seconds = racing_seconds(design, options)
+    seconds = racing_seconds(design)
     say_wrapped(racing_notice(design, seconds))
     if (
         seconds < TOO_LONG_FROM

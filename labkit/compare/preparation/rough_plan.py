@@ -2,7 +2,6 @@
 
 import math
 from dataclasses import dataclass, replace
-from typing import Any
 
 import numpy as np
 
@@ -11,7 +10,8 @@ from labkit.compare.model import refusals
 from labkit.compare.preparation.entry import Entry
 from labkit.compare.preparation.planning import TOO_LONG_FROM, ComparisonPlan, plan_comparison
 from labkit.compare.preparation.shortage import shortage
-from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES
+from labkit.compare.setup import ComparisonSetup
+from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES, BrokerFeatures
 from labkit.compare.strategies.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.results.one_run.simulated import SimulatedWorkload
@@ -62,18 +62,21 @@ class RoughPlan:
         return f"This will take at least {duration(int(self.seconds))} ({runs})."
 
 
-def rough_plan(workload: RecordedWorkload, **settings: Any) -> RoughPlan | None:
-    """Check the settings on a sample of the workload. They are the same as for ``plan_comparison``.
+def rough_plan(setup: ComparisonSetup, broker: BrokerFeatures | None = None) -> RoughPlan | None:
+    """Plan a sample of the workload. The arguments are the same as for ``plan_comparison``.
 
     Returns:
-        The rough plan, or None if only the full plan can tell what is wrong.
+        The rough plan, or None if the workload isn't a file, or if only the full plan can tell what is wrong.
 
     Raises:
-        UsageError: A setting is invalid, or a strategy can't be used here.
+        UsageError: A strategy can't be used here.
     """
+    workload = setup.workload
+    if not isinstance(workload, RecordedWorkload):
+        return None
     positions, has_all_labels = _sample_positions(workload)
     try:
-        sample = plan_comparison(workload=_tasks_at(workload, positions), **settings)
+        sample = plan_comparison(replace(setup, workload=_tasks_at(workload, positions)), broker)
     except UsageError:
         if has_all_labels:
             raise

@@ -1,10 +1,10 @@
 """Check a simulated study on the broker, by racing a few of its points for about half a minute in total."""
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import replace
 from statistics import fmean
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -12,7 +12,8 @@ from labkit.compare.model_check.agreement import disturbance, was_busy
 from labkit.compare.model_check.trial_race import TrialRace
 from labkit.compare.preparation.planning import MIN_SPED_UP
 from labkit.compare.racing.race import RaceHost
-from labkit.compare.studies.design import Design, Setup
+from labkit.compare.setup import ComparisonSetup
+from labkit.compare.studies.design import Design
 from labkit.compare.studies.running import RACE_OVERHEAD, Progress
 from labkit.compare.studies.sampling import samples_of, simulate_setup
 from labkit.compare.turns import MAX_WORKERS, room_for_workers
@@ -36,7 +37,6 @@ class ShortRace(NamedTuple):
     """A race at one value. ``is_whole`` is False if it has only a stretch of the workload."""
 
     position: int
-    setup: Setup
     trial: TrialRace
     is_whole: bool
 
@@ -47,11 +47,9 @@ class ShortRace(NamedTuple):
         return plan.seconds + RACE_OVERHEAD * (1 if plan.races else len(plan.entries))
 
 
-def checked(
-    design: Design, curves: Curves, lab: RaceHost, options: Mapping[str, Any], progress: Progress
-) -> Curves:
-    """Return the curves with the dots of the races. ``options`` are further arguments of ``compare``."""
-    races = short_races(design, curves, options)
+def checked(design: Design, curves: Curves, lab: RaceHost, progress: Progress) -> Curves:
+    """Return the curves with the dots of the races."""
+    races = short_races(design, curves)
     dots: list[Dot] = []
     notes = [] if races else [TOO_LARGE]
     column = curves.quantity.column
@@ -72,14 +70,21 @@ def checked(
             notes.append("A race of only a part of the tasks has no dot, because the curves show totals.")
         pairs = zip(samples_of(comparison), samples_of(race.trial.predict()), strict=True)
         dots += [
-            Dot(race.position, strategy, broker[column], model[column], len(race.setup.tasks), is_comparable)
+            Dot(
+                race.position,
+                strategy,
+                broker[column],
+                model[column],
+                len(race.trial.setup.tasks),
+                is_comparable,
+            )
             for strategy, (broker, model) in enumerate(pairs)
             if not np.isnan(broker.get(column, np.nan))
         ]
     return replace(curves, dots=tuple(dots), notes=tuple(dict.fromkeys([*curves.notes, *notes])))
 
 
-def short_races(design: Design, curves: Curves, options: Mapping[str, Any]) -> list[ShortRace]:
+def short_races(design: Design, curves: Curves) -> list[ShortRace]:
     """Return races that are spread along the axis, and that together fit the time."""
     max_workers = min(MAX_WORKERS, room_for_workers())
     small = [
@@ -93,7 +98,7 @@ def short_races(design: Design, curves: Curves, options: Mapping[str, Any]) -> l
         if len(positions) < races:
             continue
         places = [math.ceil(len(positions) * number / races) - 1 for number in range(1, races + 1)]
-        chosen = [_short_race(design, curves, positions[place], SECONDS / races, options) for place in places]
+        chosen = [_short_race(design, curves, positions[place], SECONDS / races) for place in places]
         usable = [race for race in chosen if race is not None]
         is_drawn = not curves.quantity.grows_with_tasks or all(race.is_whole for race in usable)
         if usable and (is_drawn or races == 1):
@@ -117,18 +122,14 @@ def _has_short_queues(curves: Curves, position: int) -> bool:
     )
 
 
-def _short_race(
-    design: Design, curves: Curves, position: int, seconds: float, options: Mapping[str, Any]
-) -> ShortRace | None:
+def _short_race(design: Design, curves: Curves, position: int, seconds: float) -> ShortRace | None:
     setup = design.setup(design.axis.values[position], 0)
-    setup = replace(
-        setup, strategies=tuple(strategy.for_model()[0] for strategy in setup.strategies), warm_up=0
-    )
+    setup = replace(setup, strategies=tuple(strategy.for_model()[0] for strategy in setup.strategies))
     task_seconds = fmean(task.cost for task in setup.tasks) * setup.pace
     count = min(len(setup.tasks), MAX_TASKS)
 
-    def race_of(stretch: Setup) -> ShortRace:
-        trial = TrialRace({**stretch.arguments(), **options}, overhead=stretch.overhead)
+    def race_of(stretch: ComparisonSetup) -> ShortRace:
+        trial = TrialRace(stretch)
         plan = trial.plan
         # A total can only be drawn for all the tasks, which is worth some more overhead.
         shortest = (
@@ -136,13 +137,13 @@ def _short_race(
         )
         speed_up = min(float(f"{task_seconds / shortest:.1g}"), plan.max_speed_up)
         reads_api = any(strategy.loads == "api" for strategy in setup.strategies)
-        if speed_up > 1 and not reads_api and "speed_up" not in options:
-            trial = trial.with_arguments(speed_up=speed_up)
-        return ShortRace(position, stretch, trial, len(stretch.tasks) == len(setup.tasks))
+        if speed_up > 1 and not reads_api and not design.keeps_speed:
+            trial = TrialRace(replace(stretch, speed_up=speed_up))
+        return ShortRace(position, trial, len(stretch.tasks) == len(setup.tasks))
 
     while count >= min(MIN_TASKS, len(setup.tasks)):
         try:
-            race = race_of(replace(setup, tasks=setup.tasks[:count]))
+            race = race_of(replace(setup, workload=setup.tasks[:count]))
             if race.seconds <= seconds and not race.is_whole and not curves.quantity.grows_with_tasks:
                 race = race_of(_typical_stretch(design, curves, position, setup, count))
         except UsageError:  # the broker can't race what the model can simulate, or the stretch lacks a class
@@ -153,14 +154,16 @@ def _short_race(
     return None
 
 
-def _typical_stretch(design: Design, curves: Curves, position: int, setup: Setup, count: int) -> Setup:
+def _typical_stretch(
+    design: Design, curves: Curves, position: int, setup: ComparisonSetup, count: int
+) -> ComparisonSetup:
     """Return the stretch whose simulated results are closest to the curves, so that luck moves the dots least."""
     column = curves.quantity.column
     targets = curves.samples[column][position].mean(axis=1)
 
     def distances() -> Iterator[tuple[float, int]]:
         for start in sorted({*np.linspace(0, len(setup.tasks) - count, STRETCHES).astype(int).tolist()}):
-            stretch = replace(setup, tasks=setup.tasks[start : start + count])
+            stretch = replace(setup, workload=setup.tasks[start : start + count])
             try:
                 samples = simulate_setup(stretch, 0, is_poisson=design.is_poisson)
             except UsageError:  # the stretch lacks a class that a strategy needs
@@ -171,4 +174,4 @@ def _typical_stretch(design: Design, curves: Curves, position: int, setup: Setup
 
     _, start = min(distances(), default=(0.0, 0))
     first, *others = setup.tasks[start : start + count]
-    return replace(setup, tasks=[replace(first, delay=0.0), *others])
+    return replace(setup, workload=[replace(first, delay=0.0), *others])

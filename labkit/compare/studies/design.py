@@ -9,20 +9,20 @@ from typing import Any
 from labkit import tasks
 from labkit.base import checks
 from labkit.base.words import duration, listed, plural
+from labkit.compare.arguments import checked_delay, checked_setup, defaults_of
 from labkit.compare.feasibility import with_true_label
 from labkit.compare.model import refusals
-from labkit.compare.model.dispatch import OVERHEAD
-from labkit.compare.preparation import planning
-from labkit.compare.preparation.description import describe
+from labkit.compare.preparation.description import describe_tasks
+from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.preparation.utilization import as_stream, at_utilization, capacity_note, dots_per_second
-from labkit.compare.scenarios import Focus, Scenario
+from labkit.compare.scenarios import Scenario
+from labkit.compare.setup import ComparisonSetup
 from labkit.compare.strategies import task_attributes
 from labkit.compare.strategies.scaling.strategy import Autoscale
-from labkit.compare.strategies.strategy import STRATEGIES, Strategy, checked_strategies
+from labkit.compare.strategies.strategy import STRATEGIES, Strategy
 from labkit.compare.studies import varied
 from labkit.compare.studies.quantities import check_class, deciding_quantity, measured_classes, parse_measure
 from labkit.errors import UsageError
-from labkit.experiments.fault_schedule import Fault
 from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity
 from labkit.results.run_facts.notes import SPLIT_NOTE
 from labkit.tasks import Task, poisson_arrivals
@@ -49,40 +49,6 @@ RELAXATIONS = (
 
 
 @dataclass(frozen=True)
-class Setup:
-    """The comparison at one value and seed.
-
-    Attributes:
-        warm_up: How many of the first tasks don't count.
-        utilization: The utilization that the arrivals were timed for, or NaN if they weren't.
-        overhead: The model's seconds per delivery.
-    """
-
-    strategies: tuple[Strategy, ...]
-    tasks: list[Task]
-    team: tuple[float, ...]
-    pace: float
-    latency: float
-    faults: tuple[Fault, ...]
-    focus: str
-    warm_up: int = 0
-    utilization: float = math.nan
-    overhead: float = OVERHEAD
-
-    def arguments(self) -> dict[str, Any]:
-        """Return the arguments of ``compare`` and ``plan_comparison``."""
-        return {
-            "strategies": self.strategies,
-            "workload": self.tasks,
-            "speeds": self.team,
-            "seconds_per_dot": self.pace,
-            "latency": self.latency,
-            "faults": self.faults,
-            "focus": self.focus or None,
-        }
-
-
-@dataclass(frozen=True)
 class Design:
     """Everything that a study is going to do. It is small, unless it has a list of tasks, and can be pickled.
 
@@ -95,9 +61,10 @@ class Design:
         is_stream: Whether the tasks of ``base`` are repeated with random gaps.
         splits_tasks: Whether the tasks are split into short and long ones, because the measure is about one of those.
         warnings: Sentences about the settings that won't take effect.
+        keeps_speed: Whether the user chose the speed-up, so that the check on the broker mustn't change it.
     """
 
-    base: Setup
+    base: ComparisonSetup
     pattern: Pattern | None
     axis: Axis
     follows: tuple[bool, ...]
@@ -109,6 +76,7 @@ class Design:
     is_stream: bool = False
     splits_tasks: bool = False
     warnings: tuple[str, ...] = ()
+    keeps_speed: bool = False
 
     @property
     def is_poisson(self) -> bool:
@@ -144,45 +112,49 @@ class Design:
                 kinds.append(names.get(type(strategy), ""))
         return tuple(kinds)
 
-    def setup(self, value: float, seed: int, max_tasks: int = refusals.MAX_TASKS) -> Setup:
+    def setup(self, value: float, seed: int, max_tasks: int = refusals.MAX_TASKS) -> ComparisonSetup:
         """Return the comparison at this value. Seeds count from 0, and ``max_tasks`` shortens a poisson workload."""
         setup = self._with_tasks(value, seed, max_tasks)
         if self.splits_tasks and len({task.cost for task in setup.tasks}) > 1:
-            return replace(setup, tasks=task_attributes.split_by_duration(setup.tasks))
+            return replace(setup, workload=task_attributes.split_by_duration(setup.tasks))
         return setup
 
-    def _with_tasks(self, value: float, seed: int, max_tasks: int) -> Setup:
+    def _with_tasks(self, value: float, seed: int, max_tasks: int) -> ComparisonSetup:
         setup = self._without_tasks(value)
         options = self._options(value)
         if "seed" in options:
             options["seed"] += seed
         # The arrivals follow the number of workers, but not a strategy's own varied setting.
-        capacity = dots_per_second(self.base.strategies[0], setup.team, setup.pace)
+        capacity = dots_per_second(self.base.strategies[0], setup.speeds, setup.pace)
         if self.is_poisson:
-            warm_up, count = self._poisson_size(value)
-            options["count"] = min(warm_up + count, max_tasks)
-            drawn = poisson_arrivals.draw(**options, dots_per_second=capacity)
-            return replace(setup, tasks=drawn, warm_up=warm_up, utilization=options["utilization"])
+            options["count"] = min(self.tasks_at(value), max_tasks)
+            return replace(setup, workload=poisson_arrivals.draw(**options, dots_per_second=capacity))
         if self.pattern is not None:
-            setup = replace(setup, tasks=list(tasks.recipe(self.pattern.name)(**options)))
+            setup = replace(setup, workload=list(tasks.recipe(self.pattern.name)(**options)))
         if self.is_stream:
-            setup = replace(setup, tasks=as_stream(setup.tasks, STREAM_TASKS, seed))
+            setup = replace(setup, workload=as_stream(setup.tasks, STREAM_TASKS, seed))
         if self.axis.name != "utilization":
             return setup
         utilization = poisson_arrivals.checked_utilization(value)
-        return replace(
-            setup, tasks=at_utilization(setup.tasks, utilization, capacity), utilization=utilization
-        )
+        return replace(setup, workload=at_utilization(setup.tasks, utilization, capacity))
 
-    def _without_tasks(self, value: float) -> Setup:
+    def warm_up(self, value: float) -> int:
+        """Return how many of the first tasks don't count at this value."""
+        return self._poisson_size(value)[0] if self.is_poisson else 0
+
+    def utilization(self, value: float) -> float:
+        """Return the utilization that the arrivals are timed for at this value, or NaN if they aren't."""
+        if self.axis.name == "utilization":
+            return value
+        return self._options(value)["utilization"] if self.is_poisson else math.nan
+
+    def _without_tasks(self, value: float) -> ComparisonSetup:
         name = self.axis.name
         if name == "workers":
-            speed = self.base.team[0]
-            return replace(self.base, team=(speed,) * len(checks.workers(checks.whole(name, value, 1))))
+            speed = self.base.speeds[0]
+            return replace(self.base, speeds=(speed,) * len(checks.workers(checks.whole(name, value, 1))))
         if name == "latency":
-            return replace(
-                self.base, latency=checks.number(name, value, most=planning.MAX_LATENCY, unit="seconds")
-            )
+            return replace(self.base, latency=checked_delay(name, value))
         strategies = tuple(
             varied.with_value(strategy, name, value) if follows else strategy
             for strategy, follows in zip(self.base.strategies, self.follows, strict=True)
@@ -214,7 +186,7 @@ class Design:
         utilization = poisson_arrivals.checked_utilization(options.get("utilization", value))
         if utilization >= 1:
             return 0.0
-        workers = len(self._without_tasks(value).team)
+        workers = len(self._without_tasks(value).speeds)
         variability = max(1.0, (1 + poisson_arrivals.checked_spread(options.get("spread") or 0) ** 2) / 2)
         return RELAXATIONS * workers * variability * utilization / (1 - utilization) ** 2
 
@@ -258,16 +230,19 @@ class Design:
             settings = ", ".join(f"{key}={value}" for key, value in options.items())
             parts = [f"The {self.pattern.name} workload ({settings})"]
         else:
-            tasks_text = describe(base.tasks, [1.0], base.pace, 0.0, 1.0).removeprefix("1 worker processes ")
-            tasks_text = tasks_text.partition(", published")[0] if name == "utilization" else tasks_text[:-1]
+            tasks_text = describe_tasks(base.tasks, base.pace)
+            if name == "utilization":
+                tasks_text = tasks_text.partition(", published")[0]
             parts = [f"{self.title}: {tasks_text}" if self.title else tasks_text]
             if self.is_stream:
                 parts.append(f"repeated to {STREAM_TASKS:,} with random gaps")
         if name != "workers" and not all(strategy.workers or strategy.speeds for strategy in base.strategies):
             speeds = (
-                "" if set(base.team) == {1} else f" (speeds {'/'.join(f'{speed:g}' for speed in base.team)})"
+                ""
+                if set(base.speeds) == {1}
+                else f" (speeds {'/'.join(f'{speed:g}' for speed in base.speeds)})"
             )
-            parts.append(plural(len(base.team), "worker") + speeds)
+            parts.append(plural(len(base.speeds), "worker") + speeds)
         if name != "latency" and base.latency:
             parts.append(f"{duration(base.latency)} of one-way latency")
         faults = f" In each run, {listed([str(fault) for fault in base.faults])}." if base.faults else ""
@@ -279,7 +254,7 @@ class Design:
         if self.splits_tasks:
             yield SPLIT_NOTE
         if has_utilization:
-            yield from capacity_note(self.base.strategies, self.base.team)
+            yield from capacity_note(self.base.strategies, self.base.speeds)
         if self.is_poisson and self.axis.name in ("workers", "mean"):
             yield "The arrival rate changes along the axis, so that the utilization stays the same."
         options = self._options(self.axis.values[-1])
@@ -314,26 +289,72 @@ def design_study(
     vary: Mapping[str, Iterable[float]] | str | None = None,
     seeds: int | None = None,
     scenario: Scenario | str | None = None,
-    speeds: Sequence[float] | None = None,
     seconds_per_dot: float | None = None,
-    latency: float | None = None,
-    faults: Iterable[Fault] | None = None,
-    focus: Focus | None = None,
     title: str | None = None,
     measure: str | None = None,
-    overhead: float | None = None,
+    **arguments: Any,
 ) -> Design:
     """Check the arguments of ``study``, and return its design. Raise UsageError for an invalid or oversized study.
 
-    ``title`` only names the workload here.
+    ``title`` only names the workload here. The other ``arguments`` are those of ``checked_setup``.
     """
-    defaults = planning.defaults_of(scenario)
-    chosen = checked_strategies(defaults.strategies if strategies is None else strategies)
-    if len(chosen) > MAX_STRATEGIES:
+    if seconds_per_dot is None:
+        seconds_per_dot = defaults_of(scenario).seconds_per_dot
+    pace = checks.number("seconds_per_dot", seconds_per_dot, above=0)
+    if isinstance(workload, RecordedWorkload):
+        refusals.check_size(len(workload))
+    if workload is None and scenario is None:
+        workload = POISSON
+    given = tasks.from_text(workload, seconds_per_dot=pace) if isinstance(workload, str) else workload
+    setup = checked_setup(strategies, given, workers, scenario=scenario, seconds_per_dot=pace, **arguments)
+    chosen = setup.strategies
+    _check_strategies(chosen)
+    pattern = pattern_of(given)
+    base = replace(
+        setup,
+        strategies=tuple(with_true_label(strategy, setup.speeds) for strategy in chosen),
+        workload=[] if pattern else setup.tasks,
+        scenario=None,
+        title="",
+    )
+    axis = varied.checked_axis(vary, chosen, pattern, base.pace)
+    if axis.name == "workers" and len(set(base.speeds)) > 1:
+        what = "The number of workers can't be varied, because these workers have different speeds."
+        raise UsageError(what, do="Leave out the speeds, or give each strategy its own.", field="vary")
+    is_own = axis.name and axis.name not in varied.GENERAL and not (pattern and axis.name in pattern.options)
+    follows = varied.followers(axis.name, chosen) if is_own else [False] * len(chosen)
+    design = Design(
+        base, pattern, axis, tuple(follows), title=title or setup.title, keeps_speed="speed_up" in arguments
+    )
+    _check_size(design)
+    design = _probed(design, measure)
+    if arguments.get("overhead") is not None and design.obstacle:
+        do = "A real broker's overhead can't be changed, so leave out the overhead."
+        raise UsageError(design.obstacle.what, do=do, field="overhead")
+    if (
+        setup.scenario
+        and axis.name == "utilization"
+        and len(base.tasks) < STREAM_TASKS
+        and not design.obstacle
+    ):
+        design = replace(design, is_stream=True)
+    lacks_count = isinstance(workload, str) and "count" not in workload
+    if pattern and design.is_poisson and lacks_count and not design.obstacle:
+        design = replace(design, pattern=Pattern(POISSON, {**pattern.options, "count": SIMULATED_TASKS}))
+    if seeds is None:
+        is_random = design.has_random_tasks or design.has_random_routing
+        seeds = DEFAULT_SEEDS if is_random and not design.obstacle else 1
+    design = replace(design, seeds=checks.whole("seeds", seeds, 1, MAX_SEEDS))
+    _check_size(design)
+    return design
+
+
+def _check_strategies(strategies: Sequence[Strategy]) -> None:
+    if len(strategies) > MAX_STRATEGIES:
         raise UsageError(
             f"A study can have at most {MAX_STRATEGIES} strategies.", do="Use fewer.", field="strategies"
         )
-    for strategy in chosen:
+    for strategy in strategies:
         if strategy.command:
             raise strategy.impossible(
                 "runs your own command, which a study can't do", do="Race it with compare instead."
@@ -344,53 +365,6 @@ def design_study(
                 "uses autoscaling, but a study of several values or seeds needs a fixed number of workers",
                 do="Race it with compare instead. To try several values of a setting, add a strategy for each.",
             )
-    team = tuple(planning.checked_team(workers, speeds, defaults.speeds))
-    pace = checks.number(
-        "seconds_per_dot", defaults.seconds_per_dot if seconds_per_dot is None else seconds_per_dot, above=0
-    )
-    if isinstance(workload, RecordedWorkload):
-        refusals.check_size(len(workload))
-        pace = workload.seconds_per_dot(pace)
-    is_scenario = workload is None and scenario is not None
-    if is_scenario:
-        workload = defaults.tasks()
-        title = title or defaults.title
-    text = POISSON if workload is None else workload if isinstance(workload, str) else ""
-    given = tasks.from_text(text, seconds_per_dot=pace) if text else workload
-    pattern = pattern_of(given)
-    faults = defaults.faults if faults is None else faults
-    base = Setup(
-        strategies=tuple(with_true_label(strategy, team) for strategy in chosen),
-        tasks=[] if pattern else planning.checked_tasks(given, pace),
-        team=team,
-        pace=pace,
-        latency=defaults.latency if latency is None else latency,
-        faults=(faults,) if isinstance(faults, Fault) else tuple(faults),
-        focus=defaults.focus if focus is None else planning.checked_focus(focus),
-        overhead=OVERHEAD if overhead is None else overhead,
-    )
-    axis = varied.checked_axis(vary, chosen, pattern, pace)
-    if axis.name == "workers" and len(set(base.team)) > 1:
-        what = "The number of workers can't be varied, because these workers have different speeds."
-        raise UsageError(what, do="Leave out the speeds, or give each strategy its own.", field="vary")
-    is_own = axis.name and axis.name not in varied.GENERAL and not (pattern and axis.name in pattern.options)
-    follows = varied.followers(axis.name, chosen) if is_own else [False] * len(chosen)
-    design = Design(base, pattern, axis, tuple(follows), title=title or "")
-    _check_size(design)
-    design = _probed(design, measure)
-    if overhead is not None and design.obstacle:
-        do = "A real broker's overhead can't be changed, so leave out the overhead."
-        raise UsageError(design.obstacle.what, do=do, field="overhead")
-    if is_scenario and axis.name == "utilization" and len(base.tasks) < STREAM_TASKS and not design.obstacle:
-        design = replace(design, is_stream=True)
-    if pattern and design.is_poisson and text and "count" not in text and not design.obstacle:
-        design = replace(design, pattern=Pattern(POISSON, {**pattern.options, "count": SIMULATED_TASKS}))
-    if seeds is None:
-        is_random = design.has_random_tasks or design.has_random_routing
-        seeds = DEFAULT_SEEDS if is_random and not design.obstacle else 1
-    design = replace(design, seeds=checks.whole("seeds", seeds, 1, MAX_SEEDS))
-    _check_size(design)
-    return design
 
 
 def _probed(design: Design, measure: str | None) -> Design:
@@ -399,10 +373,7 @@ def _probed(design: Design, measure: str | None) -> Design:
         design._without_tasks(value)
     ends = dict.fromkeys([design.axis.values[0], design.axis.values[-1]])
     setups = [design.setup(value, 0, PROBE_TASKS) for value in ends]
-    plans = [
-        planning.plan_comparison(**setup.arguments(), simulated=True, overhead=setup.overhead)
-        for setup in setups
-    ]
+    plans = [plan_comparison(setup.for_model()) for setup in setups]
     quantity, label = (deciding_quantity(plans), "") if measure is None else parse_measure(measure)
     is_by_duration = label in (task_attributes.SHORT, task_attributes.LONG)
     if is_by_duration and not design.splits_tasks and not measured_classes(plans[0].tasks):

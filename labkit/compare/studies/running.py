@@ -1,13 +1,13 @@
 """Collect the samples of every point: from the model on all cores, or from races on the broker."""
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from itertools import islice, product
-from typing import Any
 
 import numpy as np
 
-from labkit.compare.compare import compare
+from labkit.compare.compare import run_comparison
 from labkit.compare.model.cores import ALL_CORES, in_processes
 from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.racing.race import RaceHost
@@ -45,25 +45,25 @@ def _simulated(design: Design) -> Iterator[list[Sample]]:
         yield simulated_samples(design, value, seed)
 
 
-def racing_seconds(design: Design, options: Mapping[str, Any]) -> float:
-    """Check every race, and return about how long they all take. ``options`` are further arguments of ``compare``."""
+def racing_seconds(design: Design) -> float:
+    """Check every race, and return about how long they all take."""
     restarts = sum(fault.kind.target == "broker" for fault in design.base.faults)
     seconds = 0.0
     for value in design.axis.values:
-        plan = plan_comparison(**design.setup(value, 0).arguments(), **options)
+        plan = plan_comparison(design.setup(value, 0))
         turns = 1 if plan.races else len(plan.entries)
         seconds += plan.seconds + turns * (RACE_OVERHEAD + restarts * RESTART_SECONDS)
     return seconds * design.seeds
 
 
-def race_points(design: Design, lab: RaceHost, options: Mapping[str, Any], progress: Progress) -> Curves:
+def race_points(design: Design, lab: RaceHost, progress: Progress) -> Curves:
     """Race every point on the broker, and return the curves."""
     notes: dict[str, None] = {}
 
     def raced() -> Iterator[list[Sample]]:
         for value, seed in _points(design):
             setup = design.setup(value, seed)
-            comparison = compare(lab, **setup.arguments(), **options, loads=False, on_progress=lambda _: None)
+            comparison = run_comparison(lab, replace(setup, loads=False))
             for result in comparison:
                 notes.update(
                     dict.fromkeys([*result.facts.conditions.caveats, *result.facts.conditions.notes])
@@ -72,7 +72,7 @@ def race_points(design: Design, lab: RaceHost, options: Mapping[str, Any], progr
                     notes[
                         "Other programs kept this computer busy, which may have slowed some races down."
                     ] = None
-            yield with_loads(design, setup, samples_of(comparison, setup.warm_up))
+            yield with_loads(design, value, setup, samples_of(comparison, design.warm_up(value)))
 
     return _curves(design, raced(), progress, notes)
 

@@ -9,9 +9,10 @@ import numpy.typing as npt
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.model.replay import replay, simulated_result
 from labkit.compare.preparation.utilization import dots_per_second
+from labkit.compare.setup import ComparisonSetup
 from labkit.compare.strategies import task_attributes
 from labkit.compare.strategies.layout import MAX_SIMULATED_QUEUES, ROUTING_SEED, BrokerFeatures
-from labkit.compare.studies.design import Design, Setup
+from labkit.compare.studies.design import Design
 from labkit.compare.studies.quantities import measured_classes
 from labkit.compare.support.checking import check_model
 from labkit.results.comparisons import comparison_records
@@ -33,20 +34,24 @@ def simulated_samples(design: Design, value: float, seed: int) -> list[Sample]:
     setup = design.setup(value, seed)
     # The routing's random numbers follow the workload's seed, so that studies with other seeds are independent.
     first_seed = design.pattern.options.get("seed", 1) if design.pattern else 1
-    samples = simulate_setup(setup, first_seed - 1 + seed, is_poisson=design.is_poisson)
-    return with_loads(design, setup, samples)
+    samples = simulate_setup(
+        setup, first_seed - 1 + seed, design.warm_up(value), is_poisson=design.is_poisson
+    )
+    return with_loads(design, value, setup, samples)
 
 
-def with_loads(design: Design, setup: Setup, samples: Sequence[Sample]) -> list[Sample]:
+def with_loads(
+    design: Design, value: float, setup: ComparisonSetup, samples: Sequence[Sample]
+) -> list[Sample]:
     """Return the samples with the utilization that the arrivals mean for each strategy's own workers."""
-    work = setup.utilization * dots_per_second(design.base.strategies[0], setup.team, setup.pace)
+    work = design.utilization(value) * dots_per_second(design.base.strategies[0], setup.speeds, setup.pace)
     return [
-        {**sample, LOAD: work / dots_per_second(strategy, setup.team, setup.pace)}
+        {**sample, LOAD: work / dots_per_second(strategy, setup.speeds, setup.pace)}
         for strategy, sample in zip(setup.strategies, samples, strict=True)
     ]
 
 
-def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]:
+def simulate_setup(setup: ComparisonSetup, seed: int, warm_up: int = 0, *, is_poisson: bool) -> list[Sample]:
     """Replay the tasks with each strategy, and return the samples.
 
     Poisson tasks are measured straight from the replays, which is several times as fast as building their results.
@@ -54,12 +59,12 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
     strategies = [strategy.for_model()[0] for strategy in setup.strategies]
     tasks, notes = task_attributes.complete(setup.tasks, strategies, setup.focus)
     workload = SimulatedWorkload(tasks, setup.pace)
-    groups = _groups(tasks, setup.warm_up)
+    groups = _groups(tasks, warm_up)
     ideals: dict[tuple[float, ...], tuple[float, float]] = {}
     samples = []
     results = []
     for strategy in strategies:
-        team = strategy.team(setup.team)
+        team = strategy.team(setup.speeds)
         layout = checked_layout(strategy, tasks, team, BrokerFeatures(), MAX_SIMULATED_QUEUES)
         check_model(strategy, layout)
         replayed = replay(
@@ -84,7 +89,7 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
         samples.append(
             {**_totals(replayed, slots, *ideals[capacity]), **times, **_cost(replayed, team), **trend}
         )
-    return samples or samples_of(Comparison(tuple(results)), setup.warm_up)
+    return samples or samples_of(Comparison(tuple(results)), warm_up)
 
 
 def samples_of(comparison: Comparison, warm_up: int = 0) -> list[Sample]:

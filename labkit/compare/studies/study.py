@@ -180,31 +180,17 @@ def study(
         >>> [point.wins for point in curves.points[-1]]
         [False, True]
     """
-    design = design_study(
-        strategies,
-        workload,
-        workers,
-        vary=vary,
-        seeds=seeds,
-        scenario=scenario,
-        speeds=speeds,
-        seconds_per_dot=seconds_per_dot,
-        latency=latency,
-        faults=faults,
-        focus=focus,
-        title=title,
-        measure=measure,
-        overhead=overhead,
-    )
+    arguments = {name: value for name, value in locals().items() if name not in ("lab", "on_progress")}
+    design = design_study(**arguments)
     if design.obstacle is not None:
         if lab is None:
             raise UsageError(
                 design.obstacle.what, do="To race every point on the broker instead, pass lab=Lab()."
             )
-        on_progress(racing_notice(design, running.racing_seconds(design, {})))
+        on_progress(racing_notice(design, running.racing_seconds(design)))
     elif design.warnings:
         on_progress(" ".join(design.warnings))
-    return replace(run_with_progress(design, lab, {}), title=checks.encodable(str(title or "")))
+    return replace(run_with_progress(design, lab), title=checks.encodable(str(title or "")))
 
 
 def racing_notice(design: Design, seconds: float) -> str:
@@ -216,7 +202,7 @@ def racing_notice(design: Design, seconds: float) -> str:
     return f"{reason} Racing every point instead will take about {duration(math.ceil(seconds))} ({races}){longer}."
 
 
-def run_with_progress(design: Design, lab: RaceHost | None, options: Mapping[str, Any]) -> Study:
+def run_with_progress(design: Design, lab: RaceHost | None) -> Study:
     """Run the study, and show how far it is in the terminal or the notebook."""
     with waiting("Simulating") as wait:
 
@@ -224,18 +210,16 @@ def run_with_progress(design: Design, lab: RaceHost | None, options: Mapping[str
             wait.doing = doing
             wait(done, total)
 
-        return run(design, lab, options, report)
+        return run(design, lab, report)
 
 
-def run(design: Design, lab: RaceHost | None, options: Mapping[str, Any], report: Reporter) -> Study:
-    """Run the study. ``options`` are further arguments of ``compare``, and ``report`` may raise to cancel."""
+def run(design: Design, lab: RaceHost | None, report: Reporter) -> Study:
+    """Run the study. ``report`` may raise to cancel."""
     if design.obstacle is not None and lab is not None:
-        curves = running.race_points(
-            design, lab, options, lambda *steps: report("Racing every point", *steps)
-        )
+        curves = running.race_points(design, lab, lambda *steps: report("Racing every point", *steps))
     else:
         curves = running.simulate_points(design, lambda *steps: report("Simulating", *steps))
     if curves.simulated and lab is not None:
         doing = "Checking the model on the broker for about 30 s"
-        curves = checking.checked(design, curves, lab, options, lambda *steps: report(doing, *steps))
+        curves = checking.checked(design, curves, lab, lambda *steps: report(doing, *steps))
     return Study._of(curves)

@@ -8,6 +8,7 @@ import numpy as np
 
 from labkit.base import checks
 from labkit.base.words import duration, plural
+from labkit.compare.arguments import checked_setup
 from labkit.compare.model.topology import ModelTopology
 from labkit.compare.model_check.agreement import MAX_LONGER
 from labkit.compare.model_check.retiming import retimed_waits
@@ -146,14 +147,9 @@ def _check_prefetch(plan: Plan, lab: Lab, seconds: float) -> Checked:
         )
     part, speed_up = busiest_part(plan, seconds)
     speeds = plan.speeds_of(best.workers)
+    strategy = Strategy(prefetch=best.prefetch, confirms=False, name="plan")
     race = TrialRace(
-        {
-            "strategies": [Strategy(prefetch=best.prefetch, confirms=False, name="plan")],
-            "workload": part,
-            "speeds": speeds,
-            "seconds_per_dot": SECONDS_PER_DOT * speed_up,
-            "speed_up": speed_up,
-        }
+        checked_setup([strategy], part, speeds, seconds_per_dot=SECONDS_PER_DOT * speed_up, speed_up=speed_up)
     )
     lab.begin()  # the workers of an earlier experiment would compete for this computer
     (measured,) = race.run(lab, timeout=60 + 4 * seconds)

@@ -188,9 +188,7 @@ def check_strategies(plan: Findings, lab: Lab, seconds: float) -> StrategyCheck:
     broker = BrokerFeatures(lab.version, lab.has_hash_exchange)
     try:
         stretch = busiest_stretch(plan, options, seconds, broker)
-        race = TrialRace(
-            {"strategies": stretch.strategies, "workload": stretch.tasks, **stretch.settings(plan)}, broker
-        )
+        race = TrialRace(stretch.setup(plan), broker)
         prediction = race.predict()
     except UsageError as error:
         return StrategyCheck(obstacle=f"On the busiest stretch, this stood in the way: {error.what}")

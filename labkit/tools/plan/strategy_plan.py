@@ -12,10 +12,10 @@ from labkit.base.progress import Wait, waiting
 from labkit.base.user_files import save_files
 from labkit.base.words import plural
 from labkit.compare import STRATEGIES
+from labkit.compare.arguments import DEFAULT_WORKERS
 from labkit.compare.feasibility import with_true_label
 from labkit.compare.model import refusals
 from labkit.compare.model.replay import simulated_result
-from labkit.compare.preparation.planning import DEFAULT_WORKERS
 from labkit.compare.scenarios import FOCUSES
 from labkit.compare.strategies import task_attributes
 from labkit.compare.strategies.strategy import Strategy, checked_strategies

@@ -3,13 +3,14 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
-from labkit.compare.preparation.planning import ComparisonPlan, plan_comparison
+from labkit.compare.arguments import checked_setup
+from labkit.compare.preparation.planning import plan_comparison
 from labkit.compare.preparation.timers import round_down
+from labkit.compare.setup import ComparisonSetup
 from labkit.compare.strategies.layout import MAX_QUEUES, BrokerFeatures
 from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.turns import room_for_workers
@@ -58,15 +59,15 @@ class Stretch:
     thinning: int = 1
     is_whole: bool = False
 
-    def planned(self, plan: Findings, broker: BrokerFeatures, simulated: bool = False) -> ComparisonPlan:
-        """Return the plan of a race on this stretch. UsageError if the strategies can't run on it."""
-        return plan_comparison(
-            self.strategies, self.tasks, **self.settings(plan), broker=broker, simulated=simulated
+    def setup(self, plan: Findings) -> ComparisonSetup:
+        """Return the setup of a race on this stretch."""
+        return checked_setup(
+            self.strategies,
+            self.tasks,
+            seconds_per_dot=plan.simulated.pace,
+            speed_up=self.speed_up,
+            focus=plan.focus,
         )
-
-    def settings(self, plan: Findings) -> dict[str, Any]:
-        """Return the other arguments of ``Lab.compare`` for this stretch."""
-        return {"seconds_per_dot": plan.simulated.pace, "speed_up": self.speed_up, "focus": plan.focus}
 
 
 def busiest_stretch(
@@ -93,7 +94,7 @@ def busiest_stretch(
     for _ in range(MAX_SHRINKING_STEPS):
         excess = len(stretch.tasks) / max_tasks
         if excess <= 1:
-            race = stretch.planned(plan, broker, simulated=True)
+            race = plan_comparison(replace(stretch.setup(plan), simulated=True), broker)
             queues = max(len(entry.layout.queues) for entry in race.entries)
             excess = max(race.seconds / seconds / MAX_OVERRUN, queues / MAX_QUEUES)
         if excess <= 1:

@@ -13,6 +13,7 @@ from support.commands.command_line import labkit_here
 from support.commands.terminal import labkit
 
 from labkit import compare
+from labkit.commands.compare import compare_command
 from labkit.commands.compare.fault_option import parse_faults
 from labkit.commands.shared import arguments
 from labkit.compare import SCENARIOS, STRATEGIES, Fault
@@ -59,14 +60,13 @@ def planned(monkeypatch, capsys):
 
     def run(*options):
         plans = []
-        plan_comparison = compare.plan_comparison
 
-        def record(**given):
-            plans.append(plan_comparison(**given))
+        def record(setup):
+            plans.append(compare.plan_comparison(setup))
             return plans[0]
 
         with monkeypatch.context() as patch:
-            patch.setattr(compare, "plan_comparison", record)
+            patch.setattr(compare_command, "plan_comparison", record)
             labkit_here("compare", *map(str, options))
         printed = capsys.readouterr()
         assert NEEDS_BROKER in printed.err

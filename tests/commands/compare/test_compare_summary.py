@@ -7,8 +7,9 @@ import pytest
 from support.results.simulated_runs import scripted, simulated, workload
 
 from labkit.commands.compare.compare_output import print_plan, print_results, print_saved
-from labkit.compare import SCENARIOS, Comparison, plan_comparison, simulate
+from labkit.compare import SCENARIOS, Comparison, simulate
 from labkit.playground.banner import verdict_details
+from tests.support.compare.plans import plan_for
 
 SCREEN_LINES = 24
 
@@ -28,7 +29,7 @@ def test_two_strategies_fit_on_a_screen_with_the_rows_that_decide(name, capsys):
     scenario = replace(SCENARIOS[name], faults=())
     for pair in combinations(simulate(scenario=scenario), 2):
         comparison = Comparison(pair)
-        print_plan(plan_comparison(scenario=name))
+        print_plan(plan_for(scenario=name))
         print_results(comparison)
         printed = capsys.readouterr().out
         assert len(printed.splitlines()) <= SCREEN_LINES and max(map(len, printed.splitlines())) <= 80

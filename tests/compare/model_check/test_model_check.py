@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from labkit import tasks
+from labkit.compare.arguments import checked_setup
 from labkit.compare.model_check.trial_race import JITTER, VARIATIONS, TrialRace
 from labkit.compare.studies.sampling import samples_of
 from labkit.results.curves.curves import TOTAL_TIME
@@ -17,15 +17,14 @@ def total_time(comparison):
 @pytest.fixture
 def race():
     """Four tasks of a minute for one worker, which take 0.1 s each on the clock."""
-    arguments = {"strategies": ["prefetch"], "workload": tasks.workload([1] * 4), "workers": 1}
-    return TrialRace({**arguments, "seconds_per_dot": 60}, overhead=0).with_arguments(speed_up=600)
+    return TrialRace(checked_setup(["prefetch"], [1] * 4, 1, seconds_per_dot=60, overhead=0, speed_up=600))
 
 
 def test_the_prediction_is_converted_back_and_the_brokers_overhead_is_not_sped_up(race):
     assert race.plan.seconds == pytest.approx(0.4)
     assert total_time(race.predict()) == pytest.approx(240)
     # Each task waits for its delivery and for the previous task's acknowledgement.
-    assert total_time(replace(race, overhead=0.01).predict()) == pytest.approx(240 + 3.5 * 6)
+    assert total_time(TrialRace(replace(race.setup, overhead=0.01)).predict()) == pytest.approx(240 + 3.5 * 6)
 
 
 def test_the_variations_add_up_to_a_few_milliseconds_on_the_clock_to_each_task(race):

@@ -7,9 +7,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import tasks
-from labkit.compare import SCENARIOS, STRATEGIES, Fault, Strategy, plan_comparison
+from labkit.compare import SCENARIOS, STRATEGIES, Fault, Strategy
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
+from tests.support.compare.plans import plan_for
 
 pytestmark = pytest.mark.quick
 
@@ -73,7 +74,7 @@ class Broken(Strategy):
 def test_an_impossible_combination_is_refused_by_name(strategy, options, reason):
     strategy = Strategy.parse(strategy) if isinstance(strategy, str) else strategy
     with pytest.raises(UsageError) as caught:
-        plan_comparison(["prefetch", strategy], scenario="short-behind-long", **options)
+        plan_for(["prefetch", strategy], scenario="short-behind-long", **options)
     assert repr(strategy.label) in caught.value.what
     assert reason in caught.value.what
     assert caught.value.do
@@ -100,7 +101,7 @@ def test_an_impossible_combination_is_refused_by_name(strategy, options, reason)
 )
 def test_an_invalid_setting_is_refused(options, message):
     with pytest.raises(UsageError, match=message):
-        plan_comparison(**{"scenario": "uneven", **options})
+        plan_for(**{"scenario": "uneven", **options})
 
 
 @pytest.mark.parametrize(
@@ -114,14 +115,14 @@ def test_an_invalid_setting_is_refused(options, message):
     ],
 )
 def test_strategies_that_would_disturb_each_other_run_in_turn_unless_they_are_made_to_race(options, reason):
-    plan = plan_comparison(**options)
+    plan = plan_for(**options)
     assert not plan.races and reason in plan.in_turn
-    forced = plan_comparison(**{**options, "in_turn": False})
+    forced = plan_for(**{**options, "in_turn": False})
     assert forced.races and forced.in_turn == ""
 
 
 def test_all_scenarios_race_even_on_an_old_broker():
-    assert [name for name in SCENARIOS if not plan_comparison(scenario=name, broker=OLD).races] == []
+    assert [name for name in SCENARIOS if not plan_for(scenario=name, broker=OLD).races] == []
 
 
 @pytest.mark.parametrize(
@@ -129,20 +130,20 @@ def test_all_scenarios_race_even_on_an_old_broker():
     [("short-behind-long", [14, 14, 14, 16]), ("flood", [13.8, 13.8]), ("order", [5.3, 20.7, 10.7])],
 )
 def test_the_estimate_follows_each_strategy_s_queues(scenario, seconds):
-    plan = plan_comparison(scenario=scenario)
+    plan = plan_for(scenario=scenario)
     assert [entry.seconds for entry in plan.entries] == pytest.approx(seconds, rel=0.05)
     assert plan.seconds == pytest.approx(max(seconds), rel=0.05)
 
 
 def test_a_changed_scenario_is_described_as_it_really_runs():
-    assert plan_comparison(scenario="crash").description == SCENARIOS["crash"].description
-    changed = plan_comparison(scenario="crash", workers=2, speed_up=2)
+    assert plan_for(scenario="crash").description == SCENARIOS["crash"].description
+    changed = plan_for(scenario="crash", workers=2, speed_up=2)
     assert changed.description.startswith("2 workers process 40 tasks of 1.4 s each, published all at once.")
     assert changed.faults == (Fault("crash", "worker-1", after=2.5),)
 
 
 def test_a_speed_up_shortens_the_latency_too():
-    assert plan_comparison(scenario="latency", speed_up=5).latency == 0.01
+    assert plan_for(scenario="latency", speed_up=5).latency == 0.01
 
 
 @pytest.mark.parametrize(
@@ -151,18 +152,18 @@ def test_a_speed_up_shortens_the_latency_too():
 )
 def test_the_baseline_is_an_index_a_label_or_a_strategy(baseline, index):
     strategies = ["round-robin", "prefetch=1", "polling,interval=2,name=mine"]
-    assert plan_comparison(strategies, [1], baseline=baseline).baseline == index
+    assert plan_for(strategies, [1], baseline=baseline).baseline == index
 
 
 def test_priorities_serve_as_classes_for_tasks_that_have_none():
-    plan = plan_comparison(workload=[tasks.timed(1, priority=1), tasks.timed(1, priority=9)])
+    plan = plan_for(workload=[tasks.timed(1, priority=1), tasks.timed(1, priority=9)])
     assert [task.task_class for task in plan.tasks] == ["priority 1", "priority 9"]
 
 
 def test_a_saved_strategy_whose_class_is_missing_keeps_its_label_and_is_not_run():
     strategy = Strategy.from_settings({**Broken().settings(), "class": "Gone", "label": "Gone"})
     with pytest.raises(UsageError, match="'Gone' was saved from a class that isn't defined"):
-        plan_comparison([strategy], [1])
+        plan_for([strategy], [1])
 
 
 SETTINGS = st.sampled_from(

@@ -78,19 +78,19 @@ def test_the_warm_up_is_discarded():
     design = design_study("random", f"{LONG},count=300,utilization=0.9", 4, seeds=60)
     setups = [design.setup(0, seed) for seed in range(60)]
 
-    def wait(**changes):
-        runs = [sampling.simulate_setup(replace(setup, **changes), 0, is_poisson=True) for setup in setups]
+    def wait(warm_up):
+        runs = [sampling.simulate_setup(setup, 0, warm_up, is_poisson=True) for setup in setups]
         return np.mean([samples[0][WAIT] for samples in runs])
 
-    assert (setups[0].warm_up, len(setups[0].tasks)) == (600, 900)
-    assert wait() > 1.15 * wait(warm_up=0)
+    assert (design.warm_up(0), len(setups[0].tasks)) == (600, 900)
+    assert wait(warm_up=600) > 1.15 * wait(warm_up=0)
 
 
 @pytest.mark.parametrize(
     "strategy", ["round-robin", "priority-queue", "prefetch=3,concurrency=2", "two-choices"]
 )
 def test_the_fast_measures_equal_those_of_a_comparison(strategy):
-    setup = replace(design_study(strategy, "poisson:count=300", speeds=[1, 1, 0.5]).setup(0, 0), warm_up=0)
+    setup = design_study(strategy, "poisson:count=300", speeds=[1, 1, 0.5]).setup(0, 0)
     (fast,), (slow,) = (sampling.simulate_setup(setup, 0, is_poisson=choice) for choice in (True, False))
     assert fast == pytest.approx(slow, nan_ok=True)
 
@@ -155,7 +155,7 @@ def randomly_routed(shape, warm_up, count):
 
 def test_across_1000_studies_the_bands_hold_the_truth_and_equals_rarely_win():
     template = study_of_equals(0)
-    warm_up = design_study("random", f"{LONG},count=300,utilization=0.7", 2).setup(0, 0).warm_up
+    warm_up = design_study("random", f"{LONG},count=300,utilization=0.7", 2).warm_up(0)
     waits, durations = randomly_routed((1000, *template.samples[WAIT].shape), warm_up, 300)
     results = [
         replace(template, samples={**template.samples, WAIT: wait, WORK: work, FINISH: wait + work})
@@ -322,9 +322,16 @@ def test_a_strategy_that_can_t_be_pickled_is_simulated_here(monkeypatch):
 )
 def test_the_races_that_check_the_model_fit_half_a_minute(settings):
     design = design_study(**settings, seeds=2)
-    races = checking.short_races(design, running.simulate_points(design, lambda *_: None), {})
+    races = checking.short_races(design, running.simulate_points(design, lambda *_: None))
     assert 2 <= len(races) <= 3
     assert 5 < sum(race.seconds for race in races) <= 30
+
+
+@pytest.mark.parametrize(("chosen", "speed_up"), [({}, 200), ({"speed_up": 1}, 1), ({"speed_up": 50}, 50)])
+def test_a_check_is_sped_up_unless_the_user_chose_a_speed(chosen, speed_up):
+    design = design_study("prefetch", [200] * 2, 2, **chosen)
+    (race,) = checking.short_races(design, running.simulate_points(design, lambda *_: None))
+    assert race.trial.plan.speed_up == speed_up
 
 
 def test_the_broker_checks_the_model_on_the_same_tasks(lab, monkeypatch):

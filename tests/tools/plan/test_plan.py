@@ -249,10 +249,10 @@ def test_the_model_agrees_with_a_recorded_run_on_a_real_broker(hourly, prefetch,
     """The runs were saved from ``check(made, lab, seconds=3)``. A new run would depend on the machine's load."""
     run = Run.load(Path(__file__).with_name(f"checked-prefetch-{prefetch or 'none'}.jsonl"))
     compare = Mock(return_value=Comparison((Result.from_run(run),)))
-    monkeypatch.setattr("labkit.compare.model_check.trial_race.compare", compare)
+    monkeypatch.setattr("labkit.compare.model_check.trial_race.run_comparison", compare)
     made = plan(tasks.read(hourly), speeds=[1, 1, 1, 0.5], prefetch=[prefetch])
     checked = check(made, Mock(), seconds=3)
-    assert [strategy.prefetch for strategy in compare.call_args.kwargs["strategies"]] == [prefetch]
+    assert [strategy.prefetch for strategy in compare.call_args.args[1].strategies] == [prefetch]
     assert checked.tasks == run.counts.done >= 55
     assert checked.speed_up > 15
     assert (checked.broker_median, checked.broker_95) == pytest.approx(

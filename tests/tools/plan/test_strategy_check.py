@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from labkit import tasks
-from labkit.compare import Comparison, Result, simulate
+from labkit.compare import Comparison, Result, plan_comparison, simulate
 from labkit.compare.strategies.layout import MAX_QUEUES, BrokerFeatures
 from labkit.plan import StrategyCheck, check, plan
 from labkit.results.one_run.run import Run
@@ -37,7 +37,7 @@ def test_the_stretch_fits_the_time_and_this_computer_and_covers_the_rush(seed):
     result = plan(workload, generator.choice([8, 100]), strategies=["prefetch", rival], wait="95% < 60s")
     broker = BrokerFeatures((4, 2), False)
     stretch = busiest_stretch(result, result.options, 30, broker)
-    race = stretch.planned(result, broker)
+    race = plan_comparison(stretch.setup(result), broker)
     assert race.seconds <= 35
     assert all(
         len(entry.speeds) <= MAX_WORKERS and len(entry.layout.queues) <= MAX_QUEUES for entry in race.entries

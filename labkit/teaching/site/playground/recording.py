@@ -7,8 +7,8 @@ from datetime import date
 
 from labkit.base.log import logger
 from labkit.compare import STRATEGIES, Comparison, ComparisonPlan, Result, Scenario, Strategy, plan_comparison
+from labkit.compare.arguments import DEFAULT_STRATEGIES, checked_setup
 from labkit.compare.course_file import BUILT_IN_STRATEGIES
-from labkit.compare.preparation.planning import DEFAULT_STRATEGIES
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import UsageError
@@ -49,7 +49,7 @@ def record(lab: Lab, scenario: Scenario) -> Recording:
     broker = BrokerFeatures(lab.version, lab.has_hash_exchange)
     for strategy in other_strategies(scenario):
         try:
-            plans[strategy] = plan_comparison([strategy], scenario=scenario, broker=broker)
+            plans[strategy] = plan_comparison(checked_setup([strategy], scenario=scenario), broker)
         except UsageError as error:
             refusals[strategy] = error.what
     results: dict[Strategy, Result] = {}
