@@ -61,7 +61,9 @@ def wait_until_tasks_are_done(playground):
     """Wait until every running strategy has finished some tasks."""
 
     def are_done():
-        return playground.is_processing and all(lab.ledger.counts().done >= 2 for lab in playground._labs())
+        return playground.is_processing and all(
+            lane.ledger.counts().done >= 2 for lane in playground._lanes()
+        )
 
     until(are_done, "tasks are done")
 
@@ -258,7 +260,7 @@ def test_a_restart_of_the_broker_is_shown_and_no_task_is_lost(playground, broker
     playground.start(replace(LONG, options={"count": 12, "cost": 8}, strategies=(Strategy(prefetch=1),)))
     wait_until_tasks_are_done(playground)
     # RabbitMQ takes seconds to go down, and the run can't end while a paused worker holds a task.
-    worker = playground._labs()[0].active[0]
+    worker = playground._lanes()[0].active[0]
     worker.pause()
     playground.act("restart broker")
     until(lambda: any(scene["down"] for scene in screen.scenes), "the outage to be shown", TIMEOUT)
