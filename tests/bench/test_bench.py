@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import Mock
 
 import pytest
+from support.compare.plans import plan_for
 
 from labkit import charts
 from labkit.bench import (
@@ -29,7 +30,6 @@ from labkit.commands import cli
 from labkit.compare import STRATEGIES, Strategy, simulate
 from labkit.errors import LabError, UsageError
 from labkit.tasks import WORKLOADS
-from tests.support.compare.plans import plan_for
 
 MEASURE_KEYS = {"name", "value", "unit", "limit", "met"}
 RATIO_KEYS = {

@@ -4,6 +4,7 @@ from collections import Counter
 from unittest import mock
 
 import pytest
+from support.compare.plans import plan_for
 from support.results.simulated_runs import simulated, workload
 from support.runner import undecided
 
@@ -12,7 +13,6 @@ from labkit.charts.worker_loads.loads_team import series_of
 from labkit.compare import SCENARIOS
 from labkit.loads.readings import FAST_LAG, SAMPLE_DELAY
 from labkit.results.comparisons.comparison import Comparison
-from tests.support.compare.plans import plan_for
 
 MAX_RACE_SECONDS = 21.5
 MAX_SCALED_RACE_SECONDS = 25  # a task has to outlast the API's delay and the scaler's timers

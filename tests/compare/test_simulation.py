@@ -4,13 +4,13 @@ import csv
 
 import numpy as np
 import pytest
+from support.compare.plans import plan_for
 
 from labkit import Strategy, charts, tasks
 from labkit.compare import SCENARIOS, STRATEGIES, Comparison, Fault, Result, simulate
 from labkit.errors import UsageError
 from labkit.results.one_run.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload
-from tests.support.compare.plans import plan_for
 
 
 def test_a_verdict_and_its_chart_do_not_write_the_record():

@@ -37,7 +37,7 @@ def test_the_program_and_the_saved_settings_describe_the_same_comparison(setting
     source = settings.code().replace("lab.compare(", "plan_for(").replace('Lab("playground")', "None")
     source = source.replace("with live.watch(lab):", "if True:").partition("print(")[0]
     names = {}
-    exec(f"from tests.support.compare.plans import plan_for\n{source}", names)
+    exec(f"from support.compare.plans import plan_for\n{source}", names)
     assert described(names["results"]) == described(settings.plan())
 
 

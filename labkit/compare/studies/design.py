@@ -237,12 +237,9 @@ class Design:
             if self.is_stream:
                 parts.append(f"repeated to {STREAM_TASKS:,} with random gaps")
         if name != "workers" and not all(strategy.workers or strategy.speeds for strategy in base.strategies):
-            speeds = (
-                ""
-                if set(base.speeds) == {1}
-                else f" (speeds {'/'.join(f'{speed:g}' for speed in base.speeds)})"
-            )
-            parts.append(plural(len(base.speeds), "worker") + speeds)
+            parts.append(plural(len(base.speeds), "worker"))
+            if set(base.speeds) != {1}:
+                parts[-1] += f" (speeds {'/'.join(f'{speed:g}' for speed in base.speeds)})"
         if name != "latency" and base.latency:
             parts.append(f"{duration(base.latency)} of one-way latency")
         faults = f" In each run, {listed([str(fault) for fault in base.faults])}." if base.faults else ""
@@ -331,12 +328,8 @@ def design_study(
     if arguments.get("overhead") is not None and design.obstacle:
         do = "A real broker's overhead can't be changed, so leave out the overhead."
         raise UsageError(design.obstacle.what, do=do, field="overhead")
-    if (
-        setup.scenario
-        and axis.name == "utilization"
-        and len(base.tasks) < STREAM_TASKS
-        and not design.obstacle
-    ):
+    is_short_scenario = setup.scenario is not None and len(base.tasks) < STREAM_TASKS
+    if is_short_scenario and axis.name == "utilization" and not design.obstacle:
         design = replace(design, is_stream=True)
     lacks_count = isinstance(workload, str) and "count" not in workload
     if pattern and design.is_poisson and lacks_count and not design.obstacle:

@@ -4,12 +4,12 @@ from dataclasses import replace
 from itertools import combinations
 
 import pytest
+from support.compare.plans import plan_for
 from support.results.simulated_runs import scripted, simulated, workload
 
 from labkit.commands.compare.compare_output import print_plan, print_results, print_saved
 from labkit.compare import SCENARIOS, Comparison, simulate
 from labkit.playground.banner import verdict_details
-from tests.support.compare.plans import plan_for
 
 SCREEN_LINES = 24
 

@@ -5,12 +5,12 @@ import json
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from support.compare.plans import plan_for
 
 from labkit import tasks
 from labkit.compare import SCENARIOS, STRATEGIES, Fault, Strategy
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
-from tests.support.compare.plans import plan_for
 
 pytestmark = pytest.mark.quick
 

@@ -3,13 +3,13 @@
 import re
 
 import pytest
+from support.compare.plans import plan_for
 
 from labkit import tasks
 from labkit.clients import Retries
 from labkit.compare import Fault, Strategy
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
-from tests.support.compare.plans import plan_for
 
 pytestmark = pytest.mark.quick
 
