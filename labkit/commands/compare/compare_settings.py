@@ -84,9 +84,7 @@ def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
     title = " ".join([kind, *text.split()])
     if len(title) > MAX_TITLE_LENGTH:
         title = called(title.partition(":")[0], MAX_TITLE_LENGTH)
-    pace = (
-        defaults_of(args.scenario).seconds_per_dot if args.seconds_per_dot is None else args.seconds_per_dot
-    )
+    pace = args.seconds_per_dot or defaults_of(args.scenario).seconds_per_dot
     return {"workload": tasks.from_text(text, seconds_per_dot=pace), "title": title}
 
 
@@ -109,9 +107,7 @@ def _file_settings(args: argparse.Namespace) -> dict[str, Any]:
     say_wrapped(f"{workload.understood}.")
     for caveat in workload.caveats:
         say_wrapped(caveat.text("command line"))
-    # A file has seconds, so any length of a dot will do, except for 0.
-    pace = args.seconds_per_dot or None
-    return {"workload": workload, "title": Path(args.workload).name, "seconds_per_dot": pace}
+    return {"workload": workload, "title": Path(args.workload).name}
 
 
 def _workers(text: str | None) -> int | None:
