@@ -10,7 +10,7 @@ from labkit.base.redaction import Command
 from labkit.base.words import some
 from labkit.compare.model import refusals
 from labkit.compare.racing.worker_kinds import check_kind
-from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
+from labkit.compare.scenarios import FOCUSES, Scenario, scenario_of
 from labkit.compare.setup import ComparisonSetup, Workload
 from labkit.compare.strategies.strategy import Strategy, checked_strategies, with_settings
 from labkit.errors import UsageError
@@ -36,7 +36,7 @@ def checked_setup(
     seconds_per_dot: float | None = None,
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
-    focus: Focus | None = None,
+    focus: str | None = None,
     title: str | None = None,
     in_turn: bool | None = None,
     repeat: int = 1,
