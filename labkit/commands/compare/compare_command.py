@@ -44,6 +44,7 @@ lazy from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
 lazy from labkit.compare.saving import check_folder
 lazy from labkit.compare.setup import ComparisonSetup
 lazy from labkit.compare.strategies.scaling.strategy import Autoscale
+lazy from labkit.lab.open_labs import abandon_if_interrupted
 lazy from labkit.tasks.reading.recorded import RecordedWorkload
 lazy from labkit.tools.plan.worker_counts import MAX_STAND_INS
 
@@ -240,7 +241,7 @@ def _race(args: argparse.Namespace, setup: ComparisonSetup, printed_warnings: li
         blaming_arguments(),
     ):
         # The estimate and any shortage of workers have already been printed.
-        comparison = run_comparison(lab, setup, [BrokerWarnings()])
+        comparison = abandon_if_interrupted(run_comparison)(lab, setup, [BrokerWarnings()])
     print_results(comparison, details=args.details)
     _save(comparison, args.save, args.details)
 

@@ -164,9 +164,9 @@ def test_a_sped_up_comparison_is_announced_in_the_workloads_own_units(planned):
 
 @pytest.mark.parametrize(("error", "status"), [(UsageError, 2), (WaitTimeoutError, 1)])
 def test_once_the_broker_runs_only_a_refused_argument_exits_with_2(monkeypatch, error, status):
-    lab = SimpleNamespace(compare=Mock(side_effect=error("It didn't work.")))
+    monkeypatch.setattr(compare_command, "run_comparison", Mock(side_effect=error("It didn't work.")))
     monkeypatch.setattr(arguments, "broker_meanwhile", lambda **_: contextlib.nullcontext())
-    monkeypatch.setattr("labkit.lab.Lab", lambda *_, **__: contextlib.nullcontext(lab))
+    monkeypatch.setattr("labkit.lab.Lab", lambda *_, **__: contextlib.nullcontext())
     assert labkit_here("compare") == status
 
 
