@@ -10,7 +10,7 @@ from labkit import tasks
 from labkit.ledger import Kind
 from labkit.loads.sampler import LoadSampler
 from labkit.results.explanation import sentences
-from labkit.results.explanation.limit_findings import FullWindow
+from labkit.results.explanation.limits import FullWindow
 
 pytestmark = pytest.mark.filterwarnings("ignore:BlockingConnection is deprecated")
 

@@ -16,7 +16,7 @@ from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.notices import NoticeKind
 from labkit.results.explanation.account import account_of
 from labkit.results.explanation.sentences import findings
-from labkit.results.explanation.surprise_findings import PrefetchWithAutoAck, SlowWorker
+from labkit.results.explanation.surprises import PrefetchWithAutoAck, SlowWorker
 from labkit.results.run_facts.pace import difference_in_work
 
 WORKER = """\

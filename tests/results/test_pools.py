@@ -10,7 +10,7 @@ from labkit import Run, charts
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
 from labkit.results.comparisons.comparison import Comparison
-from labkit.results.explanation.leftover_findings import HeldBack
+from labkit.results.explanation.leftovers import HeldBack
 from labkit.results.explanation.sentences import findings
 from labkit.results.run_facts import worker_activity
 

@@ -20,9 +20,9 @@ from labkit.ledger import ledger_file
 from labkit.ledger.windows import window_at
 from labkit.loads.sampler import LoadSampler
 from labkit.results import Run
-from labkit.results.explanation import dispatch_causes, leftover_causes
-from labkit.results.explanation.dispatch_findings import WaitedForRoom
-from labkit.results.explanation.limit_findings import Capacity
+from labkit.results.explanation import dispatch, leftovers
+from labkit.results.explanation.dispatch import WaitedForRoom
+from labkit.results.explanation.limits import Capacity
 from labkit.results.run_facts.worker_windows import final_window
 
 SEEDS = int(os.environ.get("LABKIT_TEST_SEEDS", 50))
@@ -98,7 +98,7 @@ def check_window(trial, facts, name, excuses):
 def check_explanation(trial, facts):
     held = {name: len(program.held) for name, program in trial.programs.items()}
     named = set()
-    for finding in dispatch_causes.dispatch(facts):
+    for finding in dispatch.dispatch(facts):
         if isinstance(finding, Capacity):
             named.update(finding.workers)
             for name in finding.workers:
@@ -109,7 +109,7 @@ def check_explanation(trial, facts):
             assert set(held.values()) == {finding.limit}
     windows = [final_window(facts, name) for name in held]
     if all(window.capacity is not None for window in windows):
-        assert bool(list(leftover_causes.backlog(facts))) == bool(trial.ready)
+        assert bool(list(leftovers.backlog(facts))) == bool(trial.ready)
     return len(named)
 
 

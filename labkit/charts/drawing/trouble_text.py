@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from labkit.base.words import some
 from labkit.ledger import Kind
-from labkit.results.explanation import scaler_causes
+from labkit.results.explanation import scaler
 from labkit.results.explanation.intervention_text import EXIT_WORDS, Disturbance, Mishap, by_the_lab, lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run_facts.run_history import RunHistory
@@ -64,7 +64,7 @@ def trouble(history: RunHistory, end: float) -> Iterator[str]:
     for down, up in history.downtimes:
         yield f"The broker was down {period(history, down, up)}."
     if history.scaler_kills:
-        yield f"{capitalized(scaler_causes.kills(history.facts))}."
+        yield f"{capitalized(scaler.kills(history.facts))}."
     time_text = history.facts.time_text
     if found := [f"{what} at {time_text(at)}{why}" for at, what, why in disconnects(history, end)]:
         sentence = f"{some(found, MAX_EVENTS)}."

@@ -8,7 +8,7 @@ from labkit.charts.drawing.chart_input import value_range
 from labkit.charts.drawing.trouble_text import early_ack_note, pause_word, period, trouble
 from labkit.ledger import Outcome
 from labkit.ledger.evidence import Evidence
-from labkit.results.explanation import scaler_causes
+from labkit.results.explanation import scaler
 from labkit.results.explanation.account import account_of
 from labkit.results.explanation.ending import HANDLED, Account, Place
 from labkit.results.one_run.run import warning
@@ -34,7 +34,7 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
 def _remark(history: RunHistory, account: Account) -> str:
     """Return what stands out in the timeline of a run without crashes or outages, or ""."""
     if history.scaler_kills:
-        return scaler_causes.kills(history.facts)
+        return scaler.kills(history.facts)
     if history.closures:
         first = history.closures[0]
         return replace(first, name=called(first.name)).sentence

@@ -13,7 +13,7 @@ from labkit.loads import patterns, total
 from labkit.loads.curve import Curve, Peak
 from labkit.loads.series import LoadSeries
 from labkit.loads.uneven import uneven_load
-from labkit.results.explanation import scaler_causes
+from labkit.results.explanation import scaler
 from labkit.results.phrases import capitalized
 from labkit.results.verdict_causes import scaling_causes
 
@@ -101,7 +101,7 @@ def finding(loads: RunLoads) -> str:
     run = loads.run
     series = loads.series
     if run.facts.scaling is not None:
-        return capitalized(scaler_mistake(run) or scaler_causes.team_size(run.facts))
+        return capitalized(scaler_mistake(run) or scaler.team_size(run.facts))
     if not series.workers:
         return _no_workers(series)
     if clause := unseen_load(loads):
@@ -117,7 +117,7 @@ def finding(loads: RunLoads) -> str:
 def scaler_mistake(run: ChartInput) -> str:
     """Return what the run's scaler got wrong, as a clause; "" if nothing stands out."""
     mistake = scaling_causes.mistake(run.facts)
-    return scaler_causes.kills(run.facts) or (mistake.text() if mistake else "")
+    return scaler.kills(run.facts) or (mistake.text() if mistake else "")
 
 
 def unseen_load(loads: RunLoads) -> str:
@@ -169,7 +169,7 @@ def description(loads: RunLoads) -> str:
                 f"The lab's record shows that {holder} really held up to {plural(peak, 'task')}."
             )
     if run.facts.scaling is not None:
-        clauses = [scaler_causes.team_size(run.facts), scaler_mistake(run)]
+        clauses = [scaler.team_size(run.facts), scaler_mistake(run)]
         sentences[:0] = [f"{capitalized(clause)}." for clause in clauses if clause]
     if not series.workers:
         sentences.append("There is no data for any worker.")

@@ -2,5 +2,5 @@
 
 # ``departures``, ``trails``, ``tally`` and ``sharing`` add the facts that this needs. ``disturbances`` and ``account``
 # find what happened, which ``intervention_text`` and ``ending`` word for captions, titles and summaries too.
-# ``surprises`` and the modules whose names end in ``_causes`` find out why. What they return is worded in the modules
-# whose names end in ``_findings``, and ``sentences`` picks what matters most.
+# ``dispatch``, ``limits``, ``redeliveries``, ``removals``, ``leftovers``, ``surprises`` and ``scaler`` find out why. In
+# them, each rule is followed by the findings that it yields and their words. ``sentences`` picks what matters most.

@@ -1,14 +1,6 @@
 """Put an explanation together: what happened, and then the causes that matter most."""
 
-from labkit.results.explanation import (
-    dispatch_causes,
-    leftover_causes,
-    limit_causes,
-    redelivery_causes,
-    removal_causes,
-    scaler_causes,
-    surprises,
-)
+from labkit.results.explanation import dispatch, leftovers, limits, redeliveries, removals, scaler, surprises
 from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.disturbances import disturbances_of, missed_crashes
 from labkit.results.explanation.intervention_text import joined
@@ -19,25 +11,25 @@ from labkit.results.run_facts.facts import RunFacts
 MAX_SENTENCES = 4  # not counting the surprises, which are never left out
 # In the order in which they are told. If there are too many, those at the end are left out.
 _TROUBLES = (
-    redelivery_causes.retries,
-    removal_causes.unroutable,
-    removal_causes.removals,
-    removal_causes.survivals,
-    redelivery_causes.requeues,
-    redelivery_causes.releases,
-    redelivery_causes.returns,
-    redelivery_causes.duplicates,
-    redelivery_causes.starvation,
-    leftover_causes.missing_acks,
-    limit_causes.full_windows,
-    leftover_causes.other_queues,
-    leftover_causes.backlog,
+    redeliveries.retries,
+    removals.unroutable,
+    removals.removals,
+    removals.survivals,
+    redeliveries.requeues,
+    redeliveries.releases,
+    redeliveries.returns,
+    redeliveries.duplicates,
+    redeliveries.starvation,
+    leftovers.missing_acks,
+    limits.full_windows,
+    leftovers.other_queues,
+    leftovers.backlog,
 )
 
 
 def explain(facts: RunFacts) -> list[str]:
     """Return the sentences of the explanation of a run; see ``Run.explain``."""
-    room = MAX_SENTENCES - len(facts.once(_causes)) - len(facts.once(leftover_causes.caveats))
+    room = MAX_SENTENCES - len(facts.once(_causes)) - len(facts.once(leftovers.caveats))
     sentences = [*_opening(facts, room), *(finding.text() for finding in findings(facts))]
     return [f"{sentence_case(sentence)}." for sentence in sentences]
 
@@ -45,27 +37,27 @@ def explain(facts: RunFacts) -> list[str]:
 def findings(facts: RunFacts) -> list[Finding]:
     """Return what an explanation says after its opening, in order."""
     causes = facts.once(_causes)
-    if not dispatch_causes.names_slow_worker(causes):
+    if not dispatch.names_slow_worker(causes):
         causes = [*causes, *surprises.slow_worker(facts)]
     return [
         *surprises.mistakes(facts),
         *causes,
         *surprises.oddities(facts),
-        *facts.once(leftover_causes.caveats),
+        *facts.once(leftovers.caveats),
     ]
 
 
 def _causes(facts: RunFacts) -> list[Finding]:
     """Return the causes that matter most, as many as there is room for."""
     causes: list[Finding] = [finding for cause in _TROUBLES for finding in cause(facts)]
-    remarks: list[Finding] = [*missed_crashes(facts), *leftover_causes.lucky_acks(facts)]
+    remarks: list[Finding] = [*missed_crashes(facts), *leftovers.lucky_acks(facts)]
     if causes:
         causes += remarks
     else:
-        causes = remarks or [*redelivery_causes.harmless_departures(facts)]
-        causes += [*dispatch_causes.dispatch(facts), *dispatch_causes.idleness(facts)]
-    causes = [*scaler_causes.scaler(facts), *causes]
-    return causes[: max(0, MAX_SENTENCES - 1 - len(facts.once(leftover_causes.caveats)))]
+        causes = remarks or [*redeliveries.harmless_departures(facts)]
+        causes += [*dispatch.dispatch(facts), *dispatch.idleness(facts)]
+    causes = [*scaler.scaler(facts), *causes]
+    return causes[: max(0, MAX_SENTENCES - 1 - len(facts.once(leftovers.caveats)))]
 
 
 def _opening(facts: RunFacts, room: int) -> list[str]:

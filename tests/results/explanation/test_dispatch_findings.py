@@ -5,8 +5,7 @@ from support.results.limit_runs import channel, program, run_of, thread
 
 from labkit.ledger.limits import Limits
 from labkit.ledger.windows import Window
-from labkit.results.explanation.dispatch_causes import dispatch, idleness, names_slow_worker
-from labkit.results.explanation.dispatch_findings import (
+from labkit.results.explanation.dispatch import (
     BacklogToFirst,
     Balance,
     Imbalance,
@@ -18,8 +17,11 @@ from labkit.results.explanation.dispatch_findings import (
     TooLate,
     Turns,
     WaitedForRoom,
+    dispatch,
+    idleness,
+    names_slow_worker,
 )
-from labkit.results.explanation.limit_findings import Capacity, MixedLimits
+from labkit.results.explanation.limits import Capacity, MixedLimits
 
 IN_TURN = "2 Ada to 1, 2 Ben to 2, 2 Ada to 3, 2 Ben to 4"
 ONE_BY_ONE = "2 Ada to 1, 2 Ben to 2, 3 Ben ack 2, 3.1 Ben to 3, 4 Ben ack 3, 4.1 Ben to 4"

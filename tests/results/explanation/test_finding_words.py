@@ -5,14 +5,10 @@ from support.results.stories import tasks
 
 from labkit.ledger import Outcome
 from labkit.ledger.notices import NoticeKind
-from labkit.results.explanation import leftover_findings as leftover
-from labkit.results.explanation import redelivery_findings as redelivery
-from labkit.results.explanation import removal_findings as removal
-from labkit.results.explanation import surprise_findings as surprise
-from labkit.results.explanation import wording
-from labkit.results.explanation.leftover_findings import EarlyAck
-from labkit.results.explanation.redelivery_findings import Repetition, Retry
-from labkit.results.explanation.scaler_causes import Scaled
+from labkit.results.explanation import leftovers, redeliveries, removals, surprises, wording
+from labkit.results.explanation.leftovers import EarlyAck
+from labkit.results.explanation.redeliveries import Repetition, Retry
+from labkit.results.explanation.scaler import Scaled
 from labkit.results.explanation.text import Explanation
 from labkit.results.explanation.trails import Removal
 from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS
@@ -24,225 +20,225 @@ ONE = tasks("1")
 TWO = tasks("1 2")
 
 WORDS = {
-    leftover.StillHeld(ADA, 2): (
+    leftovers.StillHeld(ADA, 2): (
         "Ada still held 2 messages at the end, because RabbitMQ keeps waiting for an ack until the worker"
         " disconnects or any applicable consumer timeout expires"
     ),
-    leftover.WaitingElsewhere(1, ("a",), ADA, ("b",)): "1 task is waiting in `a`, but Ada consumed from `b`",
-    leftover.WaitingElsewhere(
+    leftovers.WaitingElsewhere(1, ("a",), ADA, ("b",)): "1 task is waiting in `a`, but Ada consumed from `b`",
+    leftovers.WaitingElsewhere(
         2, ("a",), ADA, ("b",)
     ): "2 tasks are waiting in `a`, but Ada consumed from `b`",
-    leftover.NoConsumer(1, True): "No worker was left to receive the waiting task",
-    leftover.NoConsumer(2, False): "No worker subscribed to the queue, so RabbitMQ kept the 2 waiting tasks",
-    leftover.HeldBack(
+    leftovers.NoConsumer(1, True): "No worker was left to receive the waiting task",
+    leftovers.NoConsumer(2, False): "No worker subscribed to the queue, so RabbitMQ kept the 2 waiting tasks",
+    leftovers.HeldBack(
         2, ADA
     ): "RabbitMQ held back the 2 waiting tasks because Ada had reached the prefetch limit",
-    leftover.Unsubscribed(
+    leftovers.Unsubscribed(
         2, ADA
     ): "Ada no longer had a consumer on the queue, so RabbitMQ kept the 2 waiting tasks",
-    leftover.HandedOver(ADA, 1): (
+    leftovers.HandedOver(ADA, 1): (
         "Ada received 1 message with `auto_ack=True`, so RabbitMQ deleted it on delivery, and nothing shows whether"
         " the work was done"
     ),
-    leftover.HandedOver(BOTH, 2, BEN): (
+    leftovers.HandedOver(BOTH, 2, BEN): (
         "Ada and Ben received 2 messages with `auto_ack=True`, so RabbitMQ deleted them on delivery, and the lab"
         " can't tell whether Ben left any work unfinished"
     ),
-    leftover.HastyAcks(ADA): (
+    leftovers.HastyAcks(ADA): (
         "Ada acknowledged tasks almost as soon as they arrived, so an ack doesn't prove that the work was done"
     ),
-    leftover.HastyAcks(ADA, True): (
+    leftovers.HastyAcks(ADA, True): (
         "Ada acknowledged tasks almost as soon as they arrived, so the lab can't tell whether any work was lost"
     ),
-    leftover.LuckyAcks(ADA, 1, EarlyAck.AUTOMATIC): (
+    leftovers.LuckyAcks(ADA, 1, EarlyAck.AUTOMATIC): (
         "Ada used `auto_ack=True` for 1 task but finished it, so nothing was lost"
     ),
-    leftover.LuckyAcks(ADA, 2, EarlyAck.BEFORE_WORK): (
+    leftovers.LuckyAcks(ADA, 2, EarlyAck.BEFORE_WORK): (
         "Ada acknowledged 2 tasks before doing the work but finished them, so nothing was lost"
     ),
-    leftover.LuckyAcks(ADA, 2, EarlyAck.IN_CALLBACK): (
+    leftovers.LuckyAcks(ADA, 2, EarlyAck.IN_CALLBACK): (
         "Ada acknowledged 2 tasks before the end of the callback but finished them, so nothing was lost"
     ),
-    leftover.Unidentified(): (
+    leftovers.Unidentified(): (
         "RabbitMQ reports only how many messages are left, so the lab can't tell which ones, and its tables and"
         " pictures show the likeliest"
     ),
-    leftover.Incomplete("a tap missed `X`."): "These numbers may be incomplete, because a tap missed 'X'",
-    redelivery.Returned(
+    leftovers.Incomplete("a tap missed `X`."): "These numbers may be incomplete, because a tap missed 'X'",
+    redeliveries.Returned(
         ONE, ADA
     ): "RabbitMQ put task 1 back in the queue, because no ack for it had arrived from Ada",
-    redelivery.Returned(TWO, ADA, 1, BEN): (
+    redeliveries.Returned(TWO, ADA, 1, BEN): (
         "RabbitMQ requeued tasks 1 and 2 because no ack for them had arrived from Ada, and redelivered 1 of them to Ben"
     ),
-    redelivery.Returned(ONE, ADA, 1, BEN): (
+    redeliveries.Returned(ONE, ADA, 1, BEN): (
         "RabbitMQ redelivered task 1 to Ben, because no ack for it had arrived from Ada"
     ),
-    redelivery.Returned(ONE, ADA, 1, ADA): (
+    redeliveries.Returned(ONE, ADA, 1, ADA): (
         "RabbitMQ redelivered task 1 to Ada, because no ack for it had arrived from her"
     ),
-    redelivery.Returned(ONE, BOTH, 1, BOTH): (
+    redeliveries.Returned(ONE, BOTH, 1, BOTH): (
         "RabbitMQ redelivered task 1 to Ada and Ben, because no ack for it had arrived from Ada and Ben"
     ),
-    redelivery.Released(ADA, ONE): (
+    redeliveries.Released(ADA, ONE): (
         "Ada closed a channel or called `basic_recover` while holding task 1, which RabbitMQ then requeued"
     ),
-    redelivery.Duplicated(ONE, 3, "acknowledged"): "Task 1 was acknowledged more than once",
-    redelivery.Duplicated(ONE, 2, "done", Repetition.KEPT_WORKING, ADA): (
+    redeliveries.Duplicated(ONE, 3, "acknowledged"): "Task 1 was acknowledged more than once",
+    redeliveries.Duplicated(ONE, 2, "done", Repetition.KEPT_WORKING, ADA): (
         "Task 1 was done twice: Ada kept working on messages that RabbitMQ had already taken back"
     ),
-    redelivery.Duplicated(ONE, 2, "done", Repetition.FINISHED_FIRST, ADA): (
+    redeliveries.Duplicated(ONE, 2, "done", Repetition.FINISHED_FIRST, ADA): (
         "Task 1 was done twice: Ada had already finished it, but RabbitMQ had no way of knowing that"
     ),
-    redelivery.Duplicated(TWO, 2, "done", Repetition.PUBLISHED_AGAIN): (
+    redeliveries.Duplicated(TWO, 2, "done", Repetition.PUBLISHED_AGAIN): (
         "Tasks 1 and 2 were done twice, because they had been published more than once"
     ),
-    redelivery.MaybeRepeated(ADA, ONE): "Any work that Ada did on task 1 may have been repeated",
-    redelivery.Retried(Retry.REQUEUED, ADA, ONE, 2, BEN): (
+    redeliveries.MaybeRepeated(ADA, ONE): "Any work that Ada did on task 1 may have been repeated",
+    redeliveries.Retried(Retry.REQUEUED, ADA, ONE, 2, BEN): (
         "Ada rejected task 1 with `requeue=True` twice, so RabbitMQ put it back in the queue; in the end, Ben"
         " acknowledged it"
     ),
-    redelivery.Retried(Retry.REPUBLISHED, ADA, TWO, 3): (
+    redeliveries.Retried(Retry.REPUBLISHED, ADA, TWO, 3): (
         "Ada republished tasks 1 and 2 for another attempt 3 times in total"
     ),
-    redelivery.Retried(Retry.DEAD_LETTERED, ADA, ONE, 1): (
+    redeliveries.Retried(Retry.DEAD_LETTERED, ADA, ONE, 1): (
         "Task 1 was dead-lettered and came back for another attempt"
     ),
-    redelivery.Starved(tasks("3"), TWO): (
+    redeliveries.Starved(tasks("3"), TWO): (
         "RabbitMQ redelivered task 3 ahead of tasks 1 and 2, which were never delivered"
     ),
-    redelivery.LeftEmptyHanded(ADA): (
+    redeliveries.LeftEmptyHanded(ADA): (
         "Ada had no unacknowledged messages at that point, so there was nothing to redeliver"
     ),
-    removal.Removed(Removal.AUTO_ACK, ONE, BEN): (
+    removals.Removed(Removal.AUTO_ACK, ONE, BEN): (
         "Ben had set `auto_ack=True`, so RabbitMQ deleted each message as soon as it was delivered and had no copy"
         " of the unfinished task"
     ),
-    removal.Removed(Removal.AUTO_ACK, TWO, BEN): (
+    removals.Removed(Removal.AUTO_ACK, TWO, BEN): (
         "Ben had set `auto_ack=True`, so RabbitMQ deleted each message as soon as it was delivered and had no copy"
         " of the 2 unfinished tasks"
     ),
-    removal.Removed(Removal.EARLY_ACK, ONE, BEN): (
+    removals.Removed(Removal.EARLY_ACK, ONE, BEN): (
         "Ben acknowledged task 1 before the work was done, so RabbitMQ had already deleted the message and couldn't"
         " redeliver it"
     ),
-    removal.Removed(Removal.ACK_IN_CALLBACK, ONE, BEN): (
+    removals.Removed(Removal.ACK_IN_CALLBACK, ONE, BEN): (
         "Ben acknowledged task 1 but didn't finish the callback, so the lab counts it as lost: RabbitMQ had already"
         " deleted the message"
     ),
-    removal.Removed(Removal.ACK_AFTER_FAILURE, ONE, BEN): (
+    removals.Removed(Removal.ACK_AFTER_FAILURE, ONE, BEN): (
         "Task 1 failed, but Ben acknowledged it, so RabbitMQ deleted it as if it had succeeded"
     ),
-    removal.Removed(
+    removals.Removed(
         Removal.REJECTED, ONE, BEN
     ): "Ben rejected task 1 with `requeue=False`, so RabbitMQ discarded it",
-    removal.Removed(Removal.REJECTED_TO_EXCHANGE, ONE, BEN): (
+    removals.Removed(Removal.REJECTED_TO_EXCHANGE, ONE, BEN): (
         "Ben rejected task 1 with `requeue=False`, so RabbitMQ passed it to the queue's dead-letter exchange"
     ),
-    removal.Removed(Removal.GIVEN_UP, ONE, BEN): "Task 1 was dead-lettered because Ben gave up on it",
-    removal.Removed(Removal.MOVED, ONE, BEN): (
+    removals.Removed(Removal.GIVEN_UP, ONE, BEN): "Task 1 was dead-lettered because Ben gave up on it",
+    removals.Removed(Removal.MOVED, ONE, BEN): (
         "Ben republished task 1 to another queue, which the lab counts as dead-lettering"
     ),
-    removal.Removed(Removal.NON_DURABLE_QUEUE, ONE): (
+    removals.Removed(Removal.NON_DURABLE_QUEUE, ONE): (
         "The queue wasn't durable, so the restart deleted it, along with task 1"
     ),
-    removal.Removed(Removal.TRANSIENT_MESSAGE, ONE): (
+    removals.Removed(Removal.TRANSIENT_MESSAGE, ONE): (
         "The queue was durable, but task 1 had been published without the `delivery_mode=2` property, and a classic"
         " queue discards such transient messages in a restart"
     ),
-    removal.Removed(Removal.UNCONFIRMED, ONE): (
+    removals.Removed(Removal.UNCONFIRMED, ONE): (
         "RabbitMQ hadn't confirmed task 1 when it went down, so there was no guarantee that it had reached the disk"
     ),
-    removal.Removed(Removal.EXPIRED, ONE): (
+    removals.Removed(Removal.EXPIRED, ONE): (
         "Task 1 had an `expiration`, and RabbitMQ removes a message that is still in the queue when that time is up,"
         " even if it's persistent"
     ),
-    removal.Removed(Removal.QUEUE_EMPTIED, ONE): "A client purged or deleted the queue that held task 1",
-    removal.Removed(Removal.QUEUE_GONE, ONE): "The queue for task 1 no longer existed at the end of the run",
-    removal.Removed(Removal.REFUSED, ONE): "RabbitMQ didn't accept task 1 from the producer",
-    removal.Removed(Removal.UNKNOWN, ONE): "The lab can't tell why task 1 left the queue",
-    removal.OverDeliveryLimit(ONE, 2, 1, Outcome.LOST): (
+    removals.Removed(Removal.QUEUE_EMPTIED, ONE): "A client purged or deleted the queue that held task 1",
+    removals.Removed(Removal.QUEUE_GONE, ONE): "The queue for task 1 no longer existed at the end of the run",
+    removals.Removed(Removal.REFUSED, ONE): "RabbitMQ didn't accept task 1 from the producer",
+    removals.Removed(Removal.UNKNOWN, ONE): "The lab can't tell why task 1 left the queue",
+    removals.OverDeliveryLimit(ONE, 2, 1, Outcome.LOST): (
         "Task 1 was delivered twice, exceeding the delivery limit of 1, so RabbitMQ discarded it"
     ),
-    removal.OverDeliveryLimit(ONE, 1, 0, Outcome.UNKNOWN): (
+    removals.OverDeliveryLimit(ONE, 1, 0, Outcome.UNKNOWN): (
         "Task 1 was delivered once, exceeding the delivery limit of 0, so RabbitMQ removed it"
     ),
-    removal.OverDeliveryLimit(TWO, 21, 20, Outcome.DEAD_LETTERED, True, True): (
+    removals.OverDeliveryLimit(TWO, 21, 20, Outcome.DEAD_LETTERED, True, True): (
         "Tasks 1 and 2 were rejected 21 times each, exceeding the default delivery limit"
         " of 20, so RabbitMQ dead-lettered them"
     ),
-    removal.DroppedByQueue(ONE, ("max-length",)): (
+    removals.DroppedByQueue(ONE, ("max-length",)): (
         "Task 1 disappeared from a queue whose `max-length` setting lets RabbitMQ remove messages"
     ),
-    removal.DroppedByQueue(ONE, ("message-ttl", "max-length")): (
+    removals.DroppedByQueue(ONE, ("message-ttl", "max-length")): (
         "Task 1 disappeared from a queue whose `message-ttl` and `max-length` settings let RabbitMQ remove messages"
     ),
-    removal.Unroutable(ONE, ("a", "b")): (
+    removals.Unroutable(ONE, ("a", "b")): (
         "There was no queue named `a` or `b`, so RabbitMQ dropped task 1 as unroutable"
     ),
-    removal.DeadEnd(ONE, "nothing is bound"): "Task 1 was lost because nothing is bound",
-    removal.Survived(1, 3, False): (
+    removals.DeadEnd(ONE, "nothing is bound"): "Task 1 was lost because nothing is bound",
+    removals.Survived(1, 3, False): (
         "1 message survived the restart because it was persistent and the queue was durable"
     ),
-    removal.Survived(2, 2, False): (
+    removals.Survived(2, 2, False): (
         "both messages survived the restart because they were persistent and the queue was durable"
     ),
-    removal.Survived(3, 3, True): (
+    removals.Survived(3, 3, True): (
         "all 3 messages survived the restart because a quorum queue writes every message to disk, whether or not"
         " it's persistent"
     ),
-    surprise.Noticed(NoticeKind.EXITED, ADA, "KeyError"): "Ada crashed with `KeyError`",
-    surprise.Noticed(NoticeKind.EXITED, ADA, "exit status 3"): "Ada ended with exit status 3",
-    surprise.Noticed(NoticeKind.STILL_PUBLISHING, ("shop.py",)): (
+    surprises.Noticed(NoticeKind.EXITED, ADA, "KeyError"): "Ada crashed with `KeyError`",
+    surprises.Noticed(NoticeKind.EXITED, ADA, "exit status 3"): "Ada ended with exit status 3",
+    surprises.Noticed(NoticeKind.STILL_PUBLISHING, ("shop.py",)): (
         "The run ended while shop.py, which had published tasks, was still running"
     ),
-    surprise.Noticed(NoticeKind.HANDS_OFF, ADA): (
+    surprises.Noticed(NoticeKind.HANDS_OFF, ADA): (
         "The lab couldn't follow the work in Ada, so it can't tell whether each task succeeded"
     ),
-    surprise.Noticed(NoticeKind.SECOND_ANSWER, ADA, "basic_ack basic_ack"): (
+    surprises.Noticed(NoticeKind.SECOND_ANSWER, ADA, "basic_ack basic_ack"): (
         "Ada acknowledged a message twice, but each delivery can only be answered once"
     ),
-    surprise.Noticed(NoticeKind.SECOND_ANSWER, ADA, "basic_nack basic_ack"): (
+    surprises.Noticed(NoticeKind.SECOND_ANSWER, ADA, "basic_nack basic_ack"): (
         "Ada called `basic_nack` and then `basic_ack` for the same message, but each delivery can only be answered"
         " once"
     ),
-    surprise.Noticed(NoticeKind.SECOND_SUBSCRIPTION, ADA, "jobs"): (
+    surprises.Noticed(NoticeKind.SECOND_SUBSCRIPTION, ADA, "jobs"): (
         "Ada subscribed to `jobs` more than once, and every call to `basic_consume` adds a consumer"
     ),
-    surprise.Noticed(NoticeKind.SAME_BODY, ("",)): "Every message had exactly the same body",
-    surprise.Noticed(NoticeKind.LATE_PREFETCH, ADA, "7"): (
+    surprises.Noticed(NoticeKind.SAME_BODY, ("",)): "Every message had exactly the same body",
+    surprises.Noticed(NoticeKind.LATE_PREFETCH, ADA, "7"): (
         "`prefetch_count=7` had no effect on the consumers that Ada already had, because `basic_qos` was called"
         " after `basic_consume`"
     ),
-    surprise.Noticed(NoticeKind.PREFETCH_ELSEWHERE, ADA, "7"): (
+    surprises.Noticed(NoticeKind.PREFETCH_ELSEWHERE, ADA, "7"): (
         "`prefetch_count=7` had no effect for Ada, because `basic_qos` and `basic_consume` were called on different"
         " channels"
     ),
-    surprise.Noticed(NoticeKind.POLLS, ADA): (
+    surprises.Noticed(NoticeKind.POLLS, ADA): (
         "Ada asked for messages with `basic_get`, to which no prefetch limit applies"
     ),
-    surprise.Noticed(NoticeKind.LATE_EXCEPTION, ADA, "exit status"): "Ada's callback raised `exit status`",
-    surprise.Noticed(NoticeKind.LISTENER_FAILED, ADA, "Error: `{x}`"): (
+    surprises.Noticed(NoticeKind.LATE_EXCEPTION, ADA, "exit status"): "Ada's callback raised `exit status`",
+    surprises.Noticed(NoticeKind.LISTENER_FAILED, ADA, "Error: `{x}`"): (
         "The `listener` or `on_event` function of Ada raised `Error: '{x}'`"
     ),
-    surprise.ProgramNote("Ada exited"): "Ada exited",
-    surprise.Raised(BOTH, ("KeyError", "OSError"), TWO): (
+    surprises.ProgramNote("Ada exited"): "Ada exited",
+    surprises.Raised(BOTH, ("KeyError", "OSError"), TWO): (
         "The callback in Ada and Ben raised `KeyError` or `OSError` on tasks 1 and 2"
     ),
-    surprise.TookNoTime(ADA, ONE, False): "Ada's callback took almost no time for task 1",
-    surprise.TookNoTime(ADA, ONE, True): (
+    surprises.TookNoTime(ADA, ONE, False): "Ada's callback took almost no time for task 1",
+    surprises.TookNoTime(ADA, ONE, True): (
         "Ada's callback took almost no time for task 1, which was handled on another delivery"
     ),
-    surprise.ClientClosed(
+    surprises.ClientClosed(
         "shop", "channel", "404 NOT_FOUND"
     ): "RabbitMQ closed a channel of shop (404 NOT_FOUND)",
-    surprise.Stranded(ADA): "Ada didn't reconnect after the outage",
-    surprise.PrefetchWithAutoAck(ADA, 3): (
+    surprises.Stranded(ADA): "Ada didn't reconnect after the outage",
+    surprises.PrefetchWithAutoAck(ADA, 3): (
         "`prefetch_count=3` had no effect for Ada, because it only limits unacknowledged messages, and with"
         " `auto_ack=True` there aren't any"
     ),
-    surprise.SlowWorker("Ben", "Ada", 2.04): "Ben needed twice as long as Ada for tasks of the same cost",
-    surprise.SlowWorker("Ben", "Ada", 10): "Ben needed 10 times as long as Ada for tasks of the same cost",
-    surprise.SlowWorker(
+    surprises.SlowWorker("Ben", "Ada", 2.04): "Ben needed twice as long as Ada for tasks of the same cost",
+    surprises.SlowWorker("Ben", "Ada", 10): "Ben needed 10 times as long as Ada for tasks of the same cost",
+    surprises.SlowWorker(
         "Ben", "Ada", 10.1
     ): "Ben needed over 10 times as long as Ada for tasks of the same cost",
     Scaled(0): "the scaler ran no workers",
@@ -263,8 +259,8 @@ def test_the_words_for_a_finding(finding):
 
 
 def test_a_long_reason_is_cut():
-    assert "x" * 90 in surprise.ClientClosed("shop", "channel", "x" * 90).text()
-    assert "…" in surprise.ClientClosed("shop", "channel", "x" * 91).text()
+    assert "x" * 90 in surprises.ClientClosed("shop", "channel", "x" * 90).text()
+    assert "…" in surprises.ClientClosed("shop", "channel", "x" * 91).text()
 
 
 def test_up_to_four_things_are_named():

@@ -7,7 +7,7 @@ from labkit.ledger import WorkerSetup
 from labkit.ledger.events import WHICH_UNKNOWN
 from labkit.ledger.limits import ChannelLimits, ConsumerLimit, Limits
 from labkit.ledger.routing import Subscription
-from labkit.results.explanation.leftover_findings import (
+from labkit.results.explanation.leftovers import (
     EarlyAck,
     HandedOver,
     HastyAcks,

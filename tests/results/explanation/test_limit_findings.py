@@ -16,8 +16,15 @@ from labkit.ledger.roster import MAX_CHANGES
 from labkit.ledger.routing import QueueSettings
 from labkit.ledger.windows import Window, window_at, window_of
 from labkit.live.scenes.consumer_labels import window_label
-from labkit.results.explanation.limit_causes import full_windows, unused_limits, unusual_capacities
-from labkit.results.explanation.limit_findings import Capacity, FullWindow, MixedLimits, UnusedLimit
+from labkit.results.explanation.limits import (
+    Capacity,
+    FullWindow,
+    MixedLimits,
+    UnusedLimit,
+    full_windows,
+    unused_limits,
+    unusual_capacities,
+)
 from labkit.results.run_facts.worker_windows import RunWindow, final_window, holdings_of, is_full, run_window
 
 QUEUES = {

@@ -5,7 +5,7 @@ from support.results.stories import found, story, tasks
 
 from labkit.ledger.events import QUEUE_GONE, RELEASED
 from labkit.ledger.routing import QueueSettings
-from labkit.results.explanation.redelivery_findings import (
+from labkit.results.explanation.redeliveries import (
     Duplicated,
     LeftEmptyHanded,
     MaybeRepeated,

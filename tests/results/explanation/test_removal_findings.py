@@ -7,7 +7,7 @@ from labkit.ledger import Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE, QUEUE_GONE
 from labkit.ledger.routing import QueueSettings
 from labkit.management.api_objects import Queue
-from labkit.results.explanation.removal_findings import (
+from labkit.results.explanation.removals import (
     DeadEnd,
     DroppedByQueue,
     OverDeliveryLimit,

@@ -8,14 +8,14 @@ from labkit.ledger import WorkerSetup
 from labkit.ledger.events import RETURNED_AT_ONCE
 from labkit.ledger.notices import NoticeKind
 from labkit.ledger.routing import Subscription
-from labkit.results.explanation import scaler_causes, surprises
+from labkit.results.explanation import scaler, surprises
 from labkit.results.explanation.departures import departures_of
-from labkit.results.explanation.leftover_findings import Incomplete, StillHeld
-from labkit.results.explanation.redelivery_findings import Retried, Returned
-from labkit.results.explanation.removal_findings import Removed
-from labkit.results.explanation.scaler_causes import Scaled
+from labkit.results.explanation.leftovers import Incomplete, StillHeld
+from labkit.results.explanation.redeliveries import Retried, Returned
+from labkit.results.explanation.removals import Removed
+from labkit.results.explanation.scaler import Scaled
 from labkit.results.explanation.sentences import findings
-from labkit.results.explanation.surprise_findings import (
+from labkit.results.explanation.surprises import (
     ClientClosed,
     Noticed,
     PrefetchWithAutoAck,
@@ -176,9 +176,9 @@ def test_a_built_in_workers_speed_counts_unless_the_record_contradicts_it(speeds
 def test_what_a_scaler_did():
     run = flapping(4, 3)
     assert found(run, Scaled) == [Scaled(peak=4, kills=12, gave_up="no progress")]
-    assert scaler_causes.team_size(run.facts) == Scaled(peak=4).text()
-    assert scaler_causes.kills(run.facts) == Scaled(peak=4, kills=12).text()
-    assert scaler_causes.kills(graceful("stopped").facts) == ""
+    assert scaler.team_size(run.facts) == Scaled(peak=4).text()
+    assert scaler.kills(run.facts) == Scaled(peak=4, kills=12).text()
+    assert scaler.kills(graceful("stopped").facts) == ""
     assert found(story(team()), Scaled) == []
 
 

@@ -1,6 +1,8 @@
-"""Find out why tasks went back to the queue, and why some were processed more than once."""
+"""Explain why tasks went back to the queue, and why some were processed more than once."""
 
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from enum import Enum
 from itertools import pairwise
 from math import inf
 
@@ -12,17 +14,7 @@ from labkit.ledger.worker_record import Delivery
 from labkit.results.explanation.account import ending_of
 from labkit.results.explanation.departures import Departure, deliveries_of, departures_of, rejections_of
 from labkit.results.explanation.disturbances import notable_departures
-from labkit.results.explanation.redelivery_findings import (
-    Duplicated,
-    LeftEmptyHanded,
-    MaybeRepeated,
-    Released,
-    Repetition,
-    Retried,
-    Retry,
-    Returned,
-    Starved,
-)
+from labkit.results.explanation.ending import repeat_words
 from labkit.results.explanation.trails import (
     Removal,
     Trail,
@@ -32,6 +24,7 @@ from labkit.results.explanation.trails import (
     trails_of,
     words_for,
 )
+from labkit.results.explanation.wording import TaskWords, names, pronouns, times
 from labkit.results.finding import Finding
 from labkit.results.run_facts.facts import RunFacts
 
@@ -39,29 +32,7 @@ from labkit.results.run_facts.facts import RunFacts
 ACK_TIME = 0.05
 
 
-def _successors(facts: RunFacts) -> dict[Delivery, Delivery]:
-    """Return the next delivery of the same task, for each delivery that has one."""
-    return {first: second for trail in facts.once(trails_of) for first, second in pairwise(trail.deliveries)}
-
-
-def _explained_elsewhere(facts: RunFacts) -> set[Delivery]:
-    """Return the deliveries of tasks that hit a delivery limit, and the last delivery of any other removed task."""
-    explained: set[Delivery] = set()
-    for cause, trails in facts.once(removals_of).items():
-        for trail in trails:
-            explained.update(trail.deliveries if cause is Removal.DELIVERY_LIMIT else trail.deliveries[-1:])
-    # A finished task counts as done even if its message went down with its queue, instead of being requeued.
-    last_outage = max((down for down, _ in facts.ledger.downtimes()), default=0.0)
-    for trail in facts.once(trails_of):
-        if trail.exit is Kind.LOST and trail.deliveries:
-            last = trail.deliveries[-1]
-            if trail.exit_note == QUEUE_GONE or last.delivered < last_outage:
-                explained.add(last)
-    return explained
-
-
 def returns(facts: RunFacts) -> Iterator[Returned]:
-    """Yield a finding if workers were holding tasks when they left."""
     explained = facts.once(_explained_elsewhere)
     returned = [
         delivery
@@ -86,8 +57,33 @@ def returns(facts: RunFacts) -> Iterator[Returned]:
         yield Returned(words_for(facts, trails), holders, redelivered, tuple(receivers(facts, redeliveries)))
 
 
+@dataclass(frozen=True)
+class Returned(Finding):
+    """The ``holders`` left without acknowledging tasks, of which this many were ``redelivered`` to the ``heirs``."""
+
+    tasks: TaskWords
+    holders: tuple[str, ...]
+    redelivered: int = 0
+    heirs: tuple[str, ...] = ()
+
+    def text(self) -> str:
+        tasks = self.tasks
+        reason = f"no ack for {tasks.it} had arrived from"
+        holders = names(self.holders)
+        if not self.redelivered:
+            return f"RabbitMQ put {tasks} back in the queue, because {reason} {holders}"
+        heirs = names(self.heirs)
+        if self.redelivered < tasks.count:
+            return (
+                f"RabbitMQ requeued {tasks} because {reason} {holders}, and redelivered {self.redelivered:,} of"
+                f" them to {heirs}"
+            )
+        if len(self.holders) == 1 and self.holders == self.heirs:
+            holders = pronouns(self.holders[0]).them
+        return f"RabbitMQ redelivered {tasks} to {heirs}, because {reason} {holders}"
+
+
 def releases(facts: RunFacts) -> Iterator[Released]:
-    """Yield a finding if tasks went back because a worker closed its channel but stayed connected."""
     released = {
         (event.task_id, event.worker)
         for event in facts.ledger.events({Kind.REQUEUED})
@@ -106,6 +102,20 @@ def releases(facts: RunFacts) -> Iterator[Released]:
         )
 
 
+@dataclass(frozen=True)
+class Released(Finding):
+    """Workers gave tasks back without rejecting them, and stayed connected."""
+
+    workers: tuple[str, ...]
+    tasks: TaskWords
+
+    def text(self) -> str:
+        return (
+            f"{names(self.workers)} closed a channel or called `basic_recover` while holding {self.tasks}, which"
+            " RabbitMQ then requeued"
+        )
+
+
 def duplicates(facts: RunFacts) -> Iterator[Finding]:
     """Yield a finding if work was done more than once, or may have been."""
     trails = [trail for trail in facts.once(trails_of) if trail.times_done > 1]
@@ -120,6 +130,30 @@ def duplicates(facts: RunFacts) -> Iterator[Finding]:
         cause=cause,
         workers=tuple(receivers(facts, deliveries)),
     )
+
+
+class Repetition(Enum):
+    """Why tasks were finished more than once."""
+
+    KEPT_WORKING = ": {who} kept working on messages that RabbitMQ had already taken back"
+    FINISHED_FIRST = ": {who} had already finished {tasks.it}, but RabbitMQ had no way of knowing that"
+    PUBLISHED_AGAIN = ", because {tasks.they} had been published more than once"
+    UNKNOWN = ""
+
+
+@dataclass(frozen=True)
+class Duplicated(Finding):
+    """Tasks were finished up to ``max_times`` times. ``verb`` is what the lab saw of that, such as "acknowledged"."""
+
+    tasks: TaskWords
+    max_times: int
+    verb: str
+    cause: Repetition = Repetition.UNKNOWN
+    workers: tuple[str, ...] = ()
+
+    def text(self) -> str:
+        cause = self.cause.value.format(who=names(self.workers), tasks=self.tasks)
+        return f"{self.tasks.subject} {self.tasks.was} {repeat_words(self.verb, self.max_times)}{cause}"
 
 
 def _repetition(facts: RunFacts, trails: list[Trail]) -> tuple[Repetition, list[Delivery]]:
@@ -147,7 +181,6 @@ def _is_after(delivery: Delivery, departure: Departure) -> bool:
 
 
 def _dropped_acks(facts: RunFacts) -> Iterator[MaybeRepeated]:
-    """Yield a finding about work that only a dropped acknowledgement shows."""
     trails = facts.once(trails_of)
     held = [
         delivery
@@ -158,6 +191,17 @@ def _dropped_acks(facts: RunFacts) -> Iterator[MaybeRepeated]:
     ]
     if held:
         yield MaybeRepeated(tuple(receivers(facts, held)), words_for(facts, trails_behind(facts, held)))
+
+
+@dataclass(frozen=True)
+class MaybeRepeated(Finding):
+    """The lab dropped an ack from workers whose work it can't see, and these tasks were acknowledged later."""
+
+    workers: tuple[str, ...]
+    tasks: TaskWords
+
+    def text(self) -> str:
+        return f"Any work that {names(self.workers)} did on {self.tasks} may have been repeated"
 
 
 def requeues(facts: RunFacts) -> Iterator[Retried]:
@@ -186,8 +230,37 @@ def _retried(facts: RunFacts, how: Retry, deliveries: Collection[Delivery]) -> R
     return Retried(how, workers, words_for(facts, trails), len(deliveries), tuple(finishers))
 
 
+class Retry(Enum):
+    """How tasks got another attempt."""
+
+    REQUEUED = (
+        "{who} rejected {tasks} with `requeue=True`{how_often}, so RabbitMQ put {tasks.it} back in the queue"
+    )
+    REPUBLISHED = "{who} republished {tasks} for another attempt{how_often}"
+    DEAD_LETTERED = "{tasks.subject} {tasks.was} dead-lettered and came back for another attempt{how_often}"
+
+
+@dataclass(frozen=True)
+class Retried(Finding):
+    """Workers sent tasks back ``count`` times in total. If all were acknowledged later, the ``finishers`` did so."""
+
+    how: Retry
+    workers: tuple[str, ...]
+    tasks: TaskWords
+    count: int
+    finishers: tuple[str, ...] = ()
+
+    def text(self) -> str:
+        how_often = ""
+        if self.count != self.tasks.count:
+            how_often = f" {times(self.count)}{self.tasks.choose('', ' in total')}"
+        sentence = self.how.value.format(who=names(self.workers), tasks=self.tasks, how_often=how_often)
+        if self.finishers:
+            sentence += f"; in the end, {names(self.finishers)} acknowledged {self.tasks.it}"
+        return sentence
+
+
 def starvation(facts: RunFacts) -> Iterator[Starved]:
-    """Yield a finding if rejected tasks were redelivered ahead of tasks that no worker ever received."""
     rejected = trails_behind(facts, facts.once(rejections_of))
     redelivered_at = {
         trail: trail.deliveries[-1].delivered for trail in rejected if len(trail.deliveries) > 1
@@ -203,8 +276,18 @@ def starvation(facts: RunFacts) -> Iterator[Starved]:
         yield Starved(words_for(facts, overtakers), words_for(facts, starved))
 
 
+@dataclass(frozen=True)
+class Starved(Finding):
+    """The ``requeued`` tasks were redelivered while these ``tasks``, which no worker ever received, were waiting."""
+
+    requeued: TaskWords
+    tasks: TaskWords
+
+    def text(self) -> str:
+        return f"RabbitMQ redelivered {self.requeued} ahead of {self.tasks}, which {self.tasks.was} never delivered"
+
+
 def harmless_departures(facts: RunFacts) -> Iterator[LeftEmptyHanded]:
-    """Yield a finding if workers left without holding anything."""
     departures = notable_departures(facts)
     # A worker that only lost a consumer or a channel may have kept other messages.
     if facts.redelivered or any(departure.held or departure.kind is None for departure in departures):
@@ -212,3 +295,34 @@ def harmless_departures(facts: RunFacts) -> Iterator[LeftEmptyHanded]:
     workers = tuple(dict.fromkeys(departure.worker for departure in departures))
     if workers and all(facts.records[worker].evidence is not Evidence.DELIVERIES for worker in workers):
         yield LeftEmptyHanded(workers)
+
+
+@dataclass(frozen=True)
+class LeftEmptyHanded(Finding):
+    """Workers left while they had nothing to acknowledge."""
+
+    workers: tuple[str, ...]
+
+    def text(self) -> str:
+        return f"{names(self.workers)} had no unacknowledged messages at that point, so there was nothing to redeliver"
+
+
+def _successors(facts: RunFacts) -> dict[Delivery, Delivery]:
+    """Return the next delivery of the same task, for each delivery that has one."""
+    return {first: second for trail in facts.once(trails_of) for first, second in pairwise(trail.deliveries)}
+
+
+def _explained_elsewhere(facts: RunFacts) -> set[Delivery]:
+    """Return the deliveries of tasks that hit a delivery limit, and the last delivery of any other removed task."""
+    explained: set[Delivery] = set()
+    for cause, trails in facts.once(removals_of).items():
+        for trail in trails:
+            explained.update(trail.deliveries if cause is Removal.DELIVERY_LIMIT else trail.deliveries[-1:])
+    # A finished task counts as done even if its message went down with its queue, instead of being requeued.
+    last_outage = max((down for down, _ in facts.ledger.downtimes()), default=0.0)
+    for trail in facts.once(trails_of):
+        if trail.exit is Kind.LOST and trail.deliveries:
+            last = trail.deliveries[-1]
+            if trail.exit_note == QUEUE_GONE or last.delivered < last_outage:
+                explained.add(last)
+    return explained
