@@ -453,12 +453,11 @@ class Ledger(EventLog):
         Returns:
             The median time from delivery to acknowledgement, in seconds, by worker name.
         """
-
-        def cost(number: int) -> float | None:
-            return None if (task := self.task(self.task_id(number))) is None else task.cost
-
-        deliveries, workers = self.deliveries() if deliveries is None else deliveries, self.workers
-        return {workers[number]: held for number, held in early_acks.early_acks(deliveries, cost).items()}
+        deliveries = self.deliveries() if deliveries is None else deliveries
+        foreign = [delivery for delivery in deliveries if delivery.mode.may_ack_early]
+        acked = self.spans([delivery for delivery in foreign if delivery.end == Kind.ACKNOWLEDGED])
+        costs = {span.task_id: task.cost for span in acked if (task := self.task(span.task_id))}
+        return early_acks.early_acks(acked, costs)
 
     # --- the broker --------------------------------------------------------------------------
 
