@@ -15,9 +15,10 @@ import anywidget
 import ipywidgets
 import traitlets
 
-from labkit.base.log import logger
+from labkit.base.background_job import BackgroundJob
 from labkit.base.notebook import heard_at_once
 from labkit.brokers import Broker
+from labkit.errors import LabError
 from labkit.ledger.recent_ledger import RecentLedger
 from labkit.live import front_end
 from labkit.live.endless_picture import Detail, EndlessPicture, EndlessView
@@ -37,6 +38,7 @@ from labkit.panels.workbench import Workbench
 
 # Seconds without a sign of life after which a browser counts as gone. A hidden tab's timers fire only once a minute.
 VIEW_TIMEOUT = 150.0
+FAILURE = "The picture stopped updating because of an error ({error})."
 
 
 class _Toolbar(anywidget.AnyWidget):
@@ -90,7 +92,7 @@ class HandsOnPanel:
         self._views: dict[str, float] = {}  # when each browser view was last heard from (monotonic)
         self._starts_when_seen = True
         self._is_closed = False
-        self._drawer: threading.Thread | None = None
+        self._drawer: BackgroundJob[None] | None = None
         self._changed = threading.Event()
         self._lock = threading.RLock()
         self.view.press = self.click
@@ -143,10 +145,11 @@ class HandsOnPanel:
             workbench = Workbench(self._name, self._broker, self._edition, setup, self._changed.set)
             workbench.seconds_per_dot = self.seconds_per_dot
             self.workbench = workbench
-            self._drawer = threading.Thread(
-                target=self._run, args=[workbench, self._drawer], name="hands-on picture", daemon=True
+            drawer = BackgroundJob[None](
+                "hands-on picture", lambda job: self._show_off(workbench, job.error), FAILURE
             )
-            self._drawer.start()
+            drawer.start(self._run, workbench, self._drawer)
+            self._drawer = drawer
         self.on_start()
         return workbench
 
@@ -156,11 +159,11 @@ class HandsOnPanel:
             self._starts_when_seen = False
             drawer = self._drawer
             if self.workbench is not None:
-                self.workbench.close()
+                self.workbench.job.cancel()
             elif not self._is_closed:
                 self._show_off(None)
-        if timeout and drawer is not None:
-            drawer.join(timeout)
+        if drawer is not None:
+            drawer.wait(timeout)
 
     def close(self, timeout: float = 0) -> None:
         """Turn the panel off for good, and remove it from the page. It is safe to call this again."""
@@ -176,25 +179,17 @@ class HandsOnPanel:
 
     # --- the thread that draws ---------------------------------------------------------------
 
-    def _run(self, workbench: Workbench, previous: threading.Thread | None) -> None:
-        def leave() -> None:
-            workbench.close()
-            workbench.join(STOP_TIMEOUT)
-
+    def _run(self, workbench: Workbench, previous: BackgroundJob[None] | None) -> None:
         # Two workbenches would need two virtual hosts, which a learner on a shared broker may not have.
         if previous is not None:
-            previous.join()
-        workbench.start()
-        atexit.register(leave)
+            previous.wait()
+        workbench.job.start(workbench.run)
+        atexit.register(workbench.job.cancel, timeout=STOP_TIMEOUT)
         try:
             self._follow(workbench)
-        except Exception as error:  # nobody would see a traceback
-            logger.debug("The hands-on panel couldn't draw", exc_info=True)
-            workbench.problem = f"The picture stopped updating because of an error ({error!r})."
         finally:
-            leave()
-            atexit.unregister(leave)
-            self._show_off(workbench)
+            workbench.job.cancel(timeout=STOP_TIMEOUT)
+            atexit.unregister(workbench.job.cancel)
 
     def _follow(self, workbench: Workbench) -> None:
         """Draw whatever changes until the workbench closes."""
@@ -269,9 +264,9 @@ class HandsOnPanel:
         state = {"rows": rows, "on": is_on, "questions": self._questions}
         self.toolbar.state = json.dumps(state)
 
-    def _show_off(self, workbench: Workbench | None) -> None:
+    def _show_off(self, workbench: Workbench | None, drawing_error: LabError | None = None) -> None:
         """Replace the picture, whose workers and tasks no longer exist, with an empty one."""
-        problem = "" if workbench is None else workbench.problem
+        problem = None if workbench is None else workbench.job.error or drawing_error
         title = f"{problem} Click any button to try again." if problem else news.ASLEEP
         ledger = RecentLedger()
         self._draw(Film(), self._new_state(ledger), ledger, title, {}, {})

@@ -3,18 +3,20 @@
 import html
 import threading
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import ipywidgets
 
 from labkit.base import package_files
+from labkit.base.background_job import BackgroundJob
 from labkit.base.notebook import heard_at_once
 from labkit.lab import Lab
 from labkit.live import display
 from labkit.panels import markup, parts
 from labkit.panels.experiment import Control, Measurement, PanelExperiment, Values
-from labkit.panels.runner import Runner
+from labkit.panels.runner import STOPPED, start_run
 
 STYLE = Path(__file__).with_name("panel.css")
 COMPARISON = "Compare runs"
@@ -36,7 +38,7 @@ class Panel:
     def __init__(
         self, lab: Lab, experiment: PanelExperiment, cell_running: Callable[[], bool] = bool
     ) -> None:
-        self.runner: Runner | None = None  # while a run is in progress
+        self.runner: BackgroundJob[Measurement] | None = None  # while a run is in progress
         self.results: list[tuple[Values, Measurement]] = []  # oldest first
         self._lab = lab
         self._experiment = experiment
@@ -88,25 +90,25 @@ class Panel:
                 self._notice = CELL_RUNNING
             else:
                 self._notice = ""
-                self.runner = Runner(self._lab, self._experiment, self.values, self._view, self._finish)
-                self.runner.start()
+                finish = partial(self._finish, self.values)
+                self.runner = start_run(self._lab.lesson, self._experiment, self.values, self._view, finish)
             self._update()
 
     def _cancel(self) -> None:
         with self._lock:
             if self.runner is not None:
-                self.runner.cancel()
+                self.runner.cancel(STOPPED)
                 self._notice = "Stopping…"
                 self._update()
 
-    def _finish(self, runner: Runner) -> None:
+    def _finish(self, values: Values, runner: BackgroundJob[Measurement]) -> None:
         """Show the result right away, and then the charts, which take a moment to draw."""
         result = runner.result
         with self._lock:
             self.runner = None
-            self._notice = runner.problem
+            self._notice = str(runner.error or "")
             if result is not None:
-                self._shown = (runner.values, result)
+                self._shown = (values, result)
                 self.results.append(self._shown)
             self._update()
         if result is None or result.run is None:

@@ -8,8 +8,9 @@ import threading
 from collections.abc import Callable
 from contextlib import nullcontext
 
+from labkit.base.background_job import BackgroundJob
 from labkit.base.log import logger
-from labkit.errors import CancelledError, LabError, UsageError
+from labkit.errors import LabError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.live import Watch, display
 from labkit.panels.experiment import Measurement, PanelExperiment, Values
@@ -17,80 +18,54 @@ from labkit.panels.experiment import Measurement, PanelExperiment, Values
 STOP_TIMEOUT = 120.0  # seconds; a broker that is restarting has to come back first
 STOPPED = "The run was stopped before it finished."
 DISPLACED = "The run was stopped because another cell ended the experiment. Press Run to start again."
+FAILURE = "The run failed unexpectedly ({error}). Press Run to try again."
 
 _broker_lock = threading.Lock()  # one run at a time, since a run may restart the broker
 
 
-class Runner(threading.Thread):
-    """One run. It ends with either a ``result`` or a ``problem`` (a sentence), and then calls ``on_end``."""
+def start_run(
+    lesson: str,
+    experiment: PanelExperiment,
+    values: Values,
+    screen: display.EmbeddedView | None = None,
+    on_end: Callable[[BackgroundJob[Measurement]], object] = lambda _: None,
+) -> BackgroundJob[Measurement]:
+    """Start the experiment with these values, and return its job immediately."""
+    job = BackgroundJob("try it", on_end, FAILURE)
+    cleaned_up = threading.Event()  # set before on_end, which may take a while to draw charts
 
-    def __init__(
-        self,
-        lesson_lab: Lab,
-        experiment: PanelExperiment,
-        values: Values,
-        screen: display.EmbeddedView | None = None,
-        on_end: Callable[[Runner], object] = lambda _: None,
-    ) -> None:
-        super().__init__(name="try it", daemon=True)
-        self.values = values
-        self.result: Measurement | None = None
-        self.problem = ""
-        self._lesson = lesson_lab.lesson
-        self._experiment = experiment
-        self._screen = screen
-        self._on_end = on_end
-        self._lab: Lab | None = None
-        self._stop_reason = ""
-        self._cleaned_up = threading.Event()
-
-    def cancel(self, reason: str = STOPPED) -> None:
-        """Ask the run to stop, and return immediately."""
-        self._stop_reason = self._stop_reason or reason
-        if (lab := self._lab) is not None:
-            lab.cancel()
-
-    def _make_way(self) -> None:
+    def make_way() -> None:
         """Stop the run, and wait until the broker is free for whatever comes next."""
-        self.cancel(DISPLACED)
-        self._cleaned_up.wait(STOP_TIMEOUT)
+        job.cancel(DISPLACED)
+        cleaned_up.wait(STOP_TIMEOUT)
 
-    def run(self) -> None:
+    def perform() -> Measurement:
         try:
-            with _broker_lock:
-                self.result = self._perform()
-        except CancelledError:
-            self.problem = self._stop_reason or STOPPED
-        except LabError as error:
-            self.problem = self._stop_reason or str(error)
-        except Exception as error:  # a bug must not leave the panel running forever
-            logger.debug("The panel's experiment failed", exc_info=True)
-            self.problem = f"The run failed unexpectedly ({error!r}). Press Run to try again."
+            with _broker_lock, _own_lab(lesson, make_way) as lab:
+                open_labs.discard(lab)  # only this thread may end its experiment or delete its queues
+                job.on_cancel(lab.cancel)
+                with nullcontext() if screen is None else Watch(lab, faults=[], screen=screen):
+                    return experiment.perform(lab, **values)
+        except LabError:
+            job.raise_if_cancelled()  # why it was stopped says more than what broke as a result
+            raise
         finally:
-            self._lab = None
-            self._cleaned_up.set()
-            self._on_end(self)
+            cleaned_up.set()
 
-    def _perform(self) -> Measurement:
-        lesson_lab = self._open_lesson_lab()
-        lesson_lab.at_end(self._make_way)
-        with Lab(
-            f"{self._lesson}-try-it",
-            broker=lesson_lab.broker,
-            seconds_per_dot=lesson_lab.seconds_per_dot,
-            progress=False,
-            on_progress=logger.debug,
-        ) as lab:
-            open_labs.discard(lab)  # only this thread may end its experiment or delete its queues
-            self._lab = lab
-            if self._stop_reason:
-                raise CancelledError(self._stop_reason)
-            with nullcontext() if self._screen is None else Watch(lab, faults=[], screen=self._screen):
-                return self._experiment.perform(lab, **self.values)
+    job.start(perform)
+    return job
 
-    def _open_lesson_lab(self) -> Lab:
-        """Return the lesson's lab, which is a new one if the set-up cell has run again."""
-        for lab in open_labs.labs():
-            if isinstance(lab, Lab) and lab.lesson == self._lesson:
-                return lab
-        raise UsageError("The lab is closed.", do="Run this cell again to reopen the panel.")
+
+def _own_lab(lesson: str, make_way: Callable[[], None]) -> Lab:
+    """Open a lab next to the lesson's, which is a new one if the set-up cell has run again."""
+    for lab in open_labs.labs():
+        if isinstance(lab, Lab) and lab.lesson == lesson:
+            lab.at_end(make_way)
+            return Lab(
+                f"{lesson}-try-it",
+                broker=lab.broker,
+                seconds_per_dot=lab.seconds_per_dot,
+                progress=False,
+                on_progress=logger.debug,
+            )
+    raise UsageError("The lab is closed.", do="Run this cell again to reopen the panel.")

@@ -18,7 +18,7 @@ from labkit.live import html_player
 from labkit.panels import markup
 from labkit.panels.experiment import PanelExperiment
 from labkit.panels.hands_on_setup import Edition
-from labkit.panels.runner import STOP_TIMEOUT, Runner
+from labkit.panels.runner import STOP_TIMEOUT, start_run
 lazy from labkit.panels.hands_on_panel import HandsOnPanel
 lazy from labkit.panels.panel import Panel
 
@@ -86,12 +86,11 @@ def open_hands_on(lab: Lab, edition: Edition, cell_running: Callable[[], bool] =
 
 def recording(lab: Lab, experiment: PanelExperiment) -> str:
     """Run the default settings, and return HTML with the playable picture, the result and the chart."""
-    runner = Runner(lab, experiment, experiment.defaults)
-    runner.start()
-    runner.join()
+    runner = start_run(lab.lesson, experiment, experiment.defaults)
+    runner.wait()
     if runner.result is None:
-        raise LabError(runner.problem)
-    result = markup.result(experiment, runner.values, runner.result)
+        raise LabError(str(runner.error))
+    result = markup.result(experiment, experiment.defaults, runner.result)
     run = runner.result.run
     if run is None:
         return result

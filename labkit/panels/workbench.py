@@ -1,7 +1,6 @@
 """Carry out the hands-on panel's clicks on a real broker, in a lab of its own, until the panel is closed."""
 
 import secrets
-import threading
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
@@ -12,6 +11,7 @@ from typing import Any
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.spec import BasicProperties
 
+from labkit.base.background_job import BackgroundJob
 from labkit.base.log import ignoring, logger
 from labkit.brokers import Broker
 from labkit.errors import BrokerDownError, BrokerError, FeatureRefusedError, LabError, UsageError
@@ -30,24 +30,25 @@ TEND_INTERVAL = 0.05  # seconds between two looks at the workers and the connect
 RECONNECT_INTERVAL = 0.2  # seconds
 MAX_FAILURES = 25  # attempts in a row that a running broker refuses, after which the panel gives up
 SAMPLE_HISTORY = WINDOW + 15  # seconds; the chart needs some samples from before its window
+FAILURE = "The panel failed unexpectedly ({error})."
 
 
-class Workbench(threading.Thread):
-    """A queue, a producer and some workers. Its thread makes all changes, in the order of the clicks.
+class Workbench:
+    """A queue, a producer and some workers. Its job makes all changes, in the order of the clicks.
 
     Args:
         name: The name of its lab.
         broker: The broker to use, or None to find one.
         edition: The workers that it can have.
         setup: The settings to start with.
-        on_change: Called in its thread after every click, and when it has ended.
+        on_change: Called in the job's thread after every click, and when it has ended.
 
     Attributes:
         queue: The name of its queue.
         ledger: The record since the last time it was cleared.
         news: A sentence about the latest click or outage.
         refusal: The number of clicks so far, and why the latest one was refused, or "".
-        problem: Why it ended without being closed, or "".
+        job: The job that calls ``run``. Cancelling it stops the workers and deletes the queue.
     """
 
     def __init__(
@@ -58,13 +59,12 @@ class Workbench(threading.Thread):
         setup: Setup,
         on_change: Callable[[], object],
     ) -> None:
-        super().__init__(name="hands-on", daemon=True)
         self.setup = setup
         self.queue = QUEUE
         self.ledger = RecentLedger()
         self.news = news.CONNECTING
         self.refusal = (0, "")
-        self.problem = ""
+        self.job = BackgroundJob[None]("hands-on", lambda _: on_change(), FAILURE)
         self.crew: Crew | None = None
         self.sampler: LoadSampler | None = None
         self.can_restart = broker is None or broker.can_restart
@@ -74,11 +74,10 @@ class Workbench(threading.Thread):
         self._edition = edition
         self._on_change = on_change
         self._clicks: SimpleQueue[Callable[[], object]] = SimpleQueue()
-        self._closing = threading.Event()
         self._channel: BlockingChannel | None = None  # the producer's, while it is connected
         self._is_down = False
         self._published = 0
-        self._restarter: threading.Thread | None = None
+        self._restarter: BackgroundJob[float] | None = None
 
     # --- for any thread ----------------------------------------------------------------------
 
@@ -99,35 +98,23 @@ class Workbench(threading.Thread):
         }
         self._clicks.put(actions[action])
 
-    def close(self) -> None:
-        """Ask it to stop its workers and delete its queue, and return immediately."""
-        self._closing.set()
-
     @property
     def closing(self) -> bool:
-        """True once it has been closed or has failed."""
-        return self._closing.is_set()
+        """True once it has been cancelled or has failed."""
+        return bool(self.job.cancel_reason) or self.job.ended
 
     @property
     def restarting(self) -> bool:
         """True while it is restarting the broker."""
-        return self._restarter is not None and self._restarter.is_alive()
+        return self._restarter is not None and not self._restarter.ended
 
     # --- the thread --------------------------------------------------------------------------
 
     def run(self) -> None:
-        try:
-            with ExitStack() as cleanup:
-                self._open(cleanup)
-                self._serve()
-        except LabError as error:
-            self.problem = str(error)
-        except Exception as error:  # nobody would see a traceback
-            logger.debug("The hands-on panel failed", exc_info=True)
-            self.problem = f"The panel failed unexpectedly ({error!r})."
-        finally:
-            self._closing.set()
-            self._on_change()
+        """Carry out clicks until the job is cancelled, and then clean up."""
+        with ExitStack() as cleanup:
+            self._open(cleanup)
+            self._serve()
 
     def _open(self, cleanup: ExitStack) -> None:
         self._lab = cleanup.enter_context(
@@ -152,7 +139,7 @@ class Workbench(threading.Thread):
             self.crew.close()
         # The lab can only delete its virtual host once the broker is back.
         if self._restarter is not None:
-            self._restarter.join()
+            self._restarter.wait()
         if self.sampler is not None:
             with ignoring(LabError):
                 self.sampler.stop()
@@ -334,15 +321,13 @@ class Workbench(threading.Thread):
         if self.restarting:
             raise UsageError("RabbitMQ is already restarting.")
         self.news = news.RESTARTING
-        self._restarter = threading.Thread(target=self._restart, name="hands-on restart", daemon=True)
-        self._restarter.start()
+        self._restarter = BackgroundJob("hands-on restart", self._end_restart, FAILURE)
+        self._restarter.start(self._lab.restart_broker)
 
-    def _restart(self) -> None:
-        try:
-            self._lab.restart_broker()
-        except LabError as error:
-            self.problem = str(error)
-            self.close()
+    def _end_restart(self, restarter: BackgroundJob[float]) -> None:
+        if restarter.error is not None:
+            self.job.error = restarter.error
+            self.job.cancel()
 
 
 def _refuse(reason: str) -> None:

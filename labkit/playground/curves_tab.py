@@ -1,12 +1,12 @@
 """The Curves tab: run a study of the page's current setup in the background, and hold its chart."""
 
-import contextlib
 import threading
 from collections.abc import Callable
 from dataclasses import replace
 
 from labkit import charts
-from labkit.base.log import ignoring, logger
+from labkit.base.background_job import BackgroundJob
+from labkit.base.log import ignoring
 from labkit.base.words import duration
 from labkit.brokers import Broker
 from labkit.compare import Study
@@ -16,7 +16,7 @@ from labkit.compare.studies import running, study
 from labkit.compare.studies.design import Design, design_study
 from labkit.compare.studies.quantities import MEASURES, measured_classes
 from labkit.compare.studies.varied import GENERAL, variable_settings
-from labkit.errors import CancelledError, LabError, UsageError
+from labkit.errors import CancelledError, UsageError
 from labkit.lab import Lab
 from labkit.playground.banner import Banner
 from labkit.playground.chart_gallery import MEDIA_TYPES, Download, Drawing
@@ -63,8 +63,7 @@ class CurvesTab:
         self._drawing_lock = drawing_lock
         self._studied: Settings | None = None
         self._classes: tuple[Settings, list[str]] | None = None
-        self._lab: Lab | None = None
-        self._stopping = threading.Event()
+        self._job: BackgroundJob[None] | None = None
 
     @property
     def texts(self) -> dict[str, str]:
@@ -137,16 +136,13 @@ class CurvesTab:
         self.study = None
         self.drawing = None
         self.banner = Banner(QUESTION, "Checking the settings…")
-        self._stopping.clear()
-        threading.Thread(
-            target=self._run, args=[self._studied, self.texts], name="curves", daemon=True
-        ).start()
+        self._job = BackgroundJob("curves", self._finish, "The study failed unexpectedly: {error}")
+        self._job.start(self._run, self._studied, self.texts, self._job)
 
     def stop(self) -> None:
         """Stop the study, if one is running, without waiting for it."""
-        self._stopping.set()
-        if (lab := self._lab) is not None:
-            lab.cancel()
+        if self._job is not None:
+            self._job.cancel()
 
     def download(self, extension: str) -> Download:
         """Return the chart as a "png" or "svg" file, or the numbers as "csv"."""
@@ -158,28 +154,25 @@ class CurvesTab:
             f"curves.{extension}", MEDIA_TYPES[extension], charts.to_bytes(self.study.chart(), extension)
         )
 
-    def _run(self, settings: Settings, texts: dict[str, str]) -> None:
-        try:
-            result = self._study(_design(settings, texts), settings, wants_check=bool(texts["check"]))
-            with self._drawing_lock:
-                markup = charts.curves(result, compact=True)._repr_mimebundle_()["text/html"]
-            self.drawing = Drawing(markup, result.headline)
-            self.study = result
-            self.banner = Banner(result.headline, result.description)
-        except CancelledError:
-            self.banner = Banner(QUESTION, "Stopped.")
-        except Exception as error:  # nobody would see a traceback
-            logger.debug("The playground's study failed", exc_info=True)
-            problem = (
-                str(error) if isinstance(error, LabError) else f"The study failed unexpectedly: {error!r}"
-            )
-            self.banner = Banner(QUESTION, note=problem, is_problem=True)
-        finally:
-            self._lab = None
-            self.running = False
-            self._changed()
+    def _run(self, settings: Settings, texts: dict[str, str], job: BackgroundJob[None]) -> None:
+        result = self._study(_design(settings, texts), settings, job, wants_check=bool(texts["check"]))
+        with self._drawing_lock:
+            markup = charts.curves(result, compact=True)._repr_mimebundle_()["text/html"]
+        self.drawing = Drawing(markup, result.headline)
+        self.study = result
+        self.banner = Banner(result.headline, result.description)
 
-    def _study(self, design: Design, settings: Settings, *, wants_check: bool) -> Study:
+    def _finish(self, job: BackgroundJob[None]) -> None:
+        if isinstance(job.error, CancelledError):
+            self.banner = Banner(QUESTION, "Stopped.")
+        elif job.error is not None:
+            self.banner = Banner(QUESTION, note=str(job.error), is_problem=True)
+        self.running = False
+        self._changed()
+
+    def _study(
+        self, design: Design, settings: Settings, job: BackgroundJob[None], *, wants_check: bool
+    ) -> Study:
         options = {"in_turn": True} if settings.in_turn else {}
         notice = ""
         if design.obstacle is not None:
@@ -190,17 +183,16 @@ class CurvesTab:
                 raise UsageError(notice, do=do)
 
         def report(doing: str, done: int, total: int) -> None:
-            if self._stopping.is_set():
-                raise CancelledError("Stopped.")
+            job.raise_if_cancelled()
             self.banner = Banner(QUESTION, f"{doing}… {done:,} of {total:,}", notice)
             if done % max(1, total // 20) == 0:
                 self._changed()
 
-        with contextlib.ExitStack() as cleanup:
-            if wants_check or design.obstacle is not None:
-                lab = Lab("playground", broker=self._broker, progress=False, on_progress=lambda _: None)
-                self._lab = cleanup.enter_context(lab)
-            return study.run(design, self._lab, options, report)
+        if not wants_check and design.obstacle is None:
+            return study.run(design, None, options, report)
+        with Lab("playground", broker=self._broker, progress=False, on_progress=lambda _: None) as lab:
+            job.on_cancel(lab.cancel)
+            return study.run(design, lab, options, report)
 
 
 def _design(settings: Settings, texts: dict[str, str]) -> Design:

@@ -177,7 +177,7 @@ class Page:
     def _stop(self) -> None:
         self._stopping = True
         self._notify("Stopping…")
-        threading.Thread(target=self.playground.stop, name="stop", daemon=True).start()
+        self.playground.stop(timeout=0)
 
     def _inject(self, what: str) -> None:
         self.playground.act(what, self.target, repeat=True)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from labkit.base.log import logger
+from labkit.base.background_job import BackgroundJob
 from labkit.base.words import natural, plural
 from labkit.brokers import Broker
 from labkit.compare import Comparison, Race, RaceObserver, Strategy
@@ -27,6 +27,7 @@ from labkit.playground.settings import Settings
 WAIT_INTERVAL = 0.05  # seconds
 END_TIMEOUT = 120.0  # seconds; the broker may have to restart first
 STOPPED = "Stopped."
+FAILURE = "The comparison failed unexpectedly: {error}."
 
 
 class Playground:
@@ -72,8 +73,7 @@ class Playground:
         self._session: RaceSession | None = None
         self._view: Watch | None = None
         self._results_lock = threading.Lock()
-        self._stopping = threading.Event()
-        self._thread: threading.Thread | None = None
+        self._job: BackgroundJob[None] | None = None
 
     # --- running -----------------------------------------------------------------------------
 
@@ -115,71 +115,52 @@ class Playground:
         self.injected_faults = ()
         self.problem = None
         self.last_settings = self.settings
+        self._job = BackgroundJob("playground", self._finish, FAILURE, advice="Run it again.")
         self.running = True
-        self._stopping.clear()
         self._say("Simulating…" if self.settings.simulated else "Preparing RabbitMQ…")
-        self._thread = threading.Thread(
-            target=self._run, args=[self.last_settings], name="playground", daemon=True
-        )
-        self._thread.start()
+        self._job.start(self._run, self.last_settings, self._job)
 
     def stop(self, timeout: float = END_TIMEOUT) -> None:
         """Stop the comparison, and wait up to ``timeout`` seconds for it to shut down.
 
         Strategies that have already finished stay in ``results``.
         """
-        self._stopping.set()
-        if (session := self._session) is not None:
-            session.lab.cancel()
-        if self._thread is not None and self._thread is not threading.current_thread():
-            self._thread.join(timeout)
+        if self._job is not None:
+            self._job.cancel(timeout=timeout)
 
     def _require_idle(self) -> None:
         if self.running:
             raise UsageError("A comparison is already running.", do="Stop it first.")
 
-    def _run(self, settings: Settings) -> None:
-        try:
-            if settings.simulated:
-                self._simulate(settings)
-            else:
-                self._race(settings)
-            self.message = self.results.text if self.results else ""
-        except CancelledError:
+    def _run(self, settings: Settings, job: BackgroundJob[None]) -> None:
+        if settings.simulated:
+            results = predicted(settings.plan())
+            # The model can't be interrupted, so Stop only discards its results.
+            job.raise_if_cancelled()
+            self.results = results
+        else:
+            pace = settings.seconds_per_dot
+            with Lab(
+                "playground", broker=self._broker, seconds_per_dot=pace, progress=False, on_progress=self._say
+            ) as lab:
+                job.on_cancel(lab.cancel)
+                self._compare(lab, settings)
+        self.message = self.results.text if self.results else ""
+
+    def _finish(self, job: BackgroundJob[None]) -> None:
+        self._session = None
+        self._view = None
+        if isinstance(job.error, CancelledError):
             self.message = STOPPED
-        except LabError as error:
-            self.problem = error
-        except Exception as error:  # a bug must not leave the page running forever
-            logger.debug("The playground's comparison failed", exc_info=True)
-            self.problem = LabError(f"The comparison failed unexpectedly: {error!r}.", do="Run it again.")
-            self.problem.__cause__ = error
-        finally:
-            self._session = None
-            self._view = None
-            if self.problem is not None:
-                self.message = str(self.problem)
-            self.running = False
-            self.on_change()
-
-    def _simulate(self, settings: Settings) -> None:
-        results = predicted(settings.plan())
-        # The model can't be interrupted, so Stop only discards its results.
-        if self._stopping.is_set():
-            raise CancelledError(STOPPED)
-        self.results = results
-
-    def _race(self, settings: Settings) -> None:
-        pace = settings.seconds_per_dot
-        with Lab(
-            "playground", broker=self._broker, seconds_per_dot=pace, progress=False, on_progress=self._say
-        ) as lab:
-            self._compare(lab, settings)
+        elif job.error is not None:
+            self.problem = job.error
+            self.message = str(job.error)
+        self.running = False
+        self.on_change()
 
     def _compare(self, lab: Lab, settings: Settings) -> None:
         session = RaceSession(lab, settings, self._follow_session)
         self._session = session
-        if self._stopping.is_set():
-            raise CancelledError(STOPPED)
         self.broker_features = BrokerFeatures(lab.version, lab.has_hash_exchange)
         settings.plan(self.broker_features)  # refuses what this RabbitMQ lacks
         with contextlib.ExitStack() as cleanup:

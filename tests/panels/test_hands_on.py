@@ -7,7 +7,7 @@ import pytest
 from support.runner.threads import new_threads
 from support.waiting import FOREVER, until
 
-from labkit.errors import FeatureRefusedError
+from labkit.errors import BrokerError, FeatureRefusedError
 from labkit.lab import Lab, open_labs
 from labkit.ledger import Kind, recent_ledger
 from labkit.panels import hands_on_news as news
@@ -318,6 +318,27 @@ def test_a_failure_is_a_sentence_in_the_picture(lab):
     panel.receive(HERE)
     until(lambda: "no such name!" in panel.scene.get("title", ""), "the error")
     panel.close(timeout=60)
+
+
+def test_a_failed_restart_turns_the_panel_off_and_says_why(start, lab, monkeypatch):
+    def fail():
+        raise BrokerError("It didn't come back.")
+
+    panel = start()
+    monkeypatch.setattr(panel.workbench, "can_restart", True)
+    monkeypatch.setattr(panel.workbench._lab, "restart_broker", fail)
+    panel.click("restart")
+    until(lambda: not own_threads(), "its threads to end")
+    assert panel.scene["title"] == "It didn't come back. Click any button to try again."
+    assert own_resources(lab) == []
+
+
+def test_an_error_in_the_picture_turns_the_panel_off_and_says_why(start, lab, monkeypatch):
+    panel = start()
+    monkeypatch.setattr(panel, "_forget_silent_views", lambda: 1 / 0)
+    until(lambda: not own_threads(), "its threads to end")
+    assert "stopped updating because of an error (ZeroDivisionError(" in panel.scene["title"]
+    assert own_resources(lab) == []
 
 
 def test_the_website_gets_a_recording_of_a_burst(lab, monkeypatch):
