@@ -58,6 +58,9 @@ class BackgroundJob[Result]:
     def _run[*Args](self, work: Callable[[*Args], Result], *args: *Args) -> None:
         try:
             self.result = work(*args)
+        except CancelledError as error:
+            # A copy, because the traceback would keep the work's generators, and any processes behind them, running.
+            self.error = CancelledError(error.what)
         except LabError as error:
             self.error = error
         except Exception as error:  # nobody would see a traceback

@@ -18,7 +18,6 @@ from labkit.panels.experiment import Measurement, PanelExperiment, Values
 STOP_TIMEOUT = 120.0  # seconds; a broker that is restarting has to come back first
 STOPPED = "The run was stopped before it finished."
 DISPLACED = "The run was stopped because another cell ended the experiment. Press Run to start again."
-FAILURE = "The run failed unexpectedly ({error}). Press Run to try again."
 
 _broker_lock = threading.Lock()  # one run at a time, since a run may restart the broker
 
@@ -31,7 +30,7 @@ def start_run(
     on_end: Callable[[BackgroundJob[Measurement]], object] = lambda _: None,
 ) -> BackgroundJob[Measurement]:
     """Start the experiment with these values, and return its job immediately."""
-    job = BackgroundJob("try it", on_end, FAILURE)
+    job = BackgroundJob("try it", on_end, "The run failed unexpectedly ({error}). Press Run to try again.")
     cleaned_up = threading.Event()  # set before on_end, which may take a while to draw charts
 
     def make_way() -> None:

@@ -155,7 +155,7 @@ class CurvesTab:
         )
 
     def _run(self, settings: Settings, texts: dict[str, str], job: BackgroundJob[None]) -> None:
-        result = self._study(_design(settings, texts), settings, job, wants_check=bool(texts["check"]))
+        result = self._study(settings, texts, job)
         with self._drawing_lock:
             markup = charts.curves(result, compact=True)._repr_mimebundle_()["text/html"]
         self.drawing = Drawing(markup, result.headline)
@@ -170,9 +170,8 @@ class CurvesTab:
         self.running = False
         self._changed()
 
-    def _study(
-        self, design: Design, settings: Settings, job: BackgroundJob[None], *, wants_check: bool
-    ) -> Study:
+    def _study(self, settings: Settings, texts: dict[str, str], job: BackgroundJob[None]) -> Study:
+        design = _design(settings, texts)
         options = {"in_turn": True} if settings.in_turn else {}
         notice = ""
         if design.obstacle is not None:
@@ -188,7 +187,7 @@ class CurvesTab:
             if done % max(1, total // 20) == 0:
                 self._changed()
 
-        if not wants_check and design.obstacle is None:
+        if not texts["check"] and design.obstacle is None:
             return study.run(design, None, options, report)
         with Lab("playground", broker=self._broker, progress=False, on_progress=lambda _: None) as lab:
             job.on_cancel(lab.cancel)

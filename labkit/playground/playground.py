@@ -1,14 +1,15 @@
 """Run a comparison in the background, inject faults along the way, and save, load or replay its results."""
 
 import contextlib
+import math
 import threading
-import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from labkit.base.background_job import BackgroundJob
+from labkit.base.waiting import becomes_true
 from labkit.base.words import natural, plural
 from labkit.brokers import Broker
 from labkit.compare import Comparison, Race, RaceObserver, Strategy
@@ -25,7 +26,6 @@ from labkit.playground.saved_comparison import SavedComparison
 from labkit.playground.session import RaceSession
 from labkit.playground.settings import Settings
 
-WAIT_INTERVAL = 0.05  # seconds
 END_TIMEOUT = 120.0  # seconds; the broker may have to restart first
 STOPPED = "Stopped."
 FAILURE = "The comparison failed unexpectedly: {error}."
@@ -93,8 +93,7 @@ class Playground:
         """
         self.start(settings)
         try:
-            while self.running:
-                time.sleep(WAIT_INTERVAL)
+            becomes_true(lambda: not self.running, math.inf)
         except KeyboardInterrupt:
             self.stop()
             raise

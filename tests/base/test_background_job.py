@@ -81,6 +81,25 @@ def test_cancelling_after_the_end_interrupts_nothing_and_keeps_the_result(new_jo
     assert not interrupted.is_set() and (job.result, job.error) == (7, None) and len(endings) == 1
 
 
+def test_a_generator_that_cancelled_work_was_reading_is_closed_before_the_end_is_reported(new_job, endings):
+    job = new_job()
+
+    def simulations():
+        try:
+            yield from range(3)
+        finally:
+            endings.append("closed")
+
+    def work():
+        points = simulations()
+        for _ in points:
+            job.raise_if_cancelled()
+
+    job.cancel()
+    finish(job, work)
+    assert endings == ["closed", (None, job.error)]
+
+
 def test_a_job_can_cancel_itself_without_waiting_for_itself(new_job):
     job = new_job()
     finish(job, lambda: job.cancel(timeout=TIMEOUT))
@@ -118,8 +137,6 @@ def test_the_next_job_can_wait_for_a_cancelled_one_and_does_not_keep_it_in_memor
     finish(second, work, first)
     assert [(result, str(error or "")) for result, error in endings] == [(None, "Stopped."), (2, "")]
 
-    endings.clear()
-    first.error = None  # its traceback refers to the job
     reference = weakref.ref(first)
     del first
     assert reference() is None

@@ -64,7 +64,7 @@ def test_processes_can_be_killed_frozen_and_cut_off(playground):
     until(lambda: len(list(ledger.events({Kind.CONNECTED}))) == 3, "worker-2 to reconnect")
     playground.act("crash", "worker-1")
     assert playground._session.lab.programs["worker-1"].state == "killed"
-    playground._thread.join(TIMEOUT)
+    playground._job.wait(TIMEOUT)
     (result,) = playground.results
     assert "worker-1" in events(result, Kind.CRASHED)
     assert "worker-2" in events(result, Kind.DISCONNECTED)
