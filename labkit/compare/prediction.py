@@ -1,6 +1,9 @@
 """Turn the model's predictions for a planned comparison into results."""
 
+from dataclasses import replace
+
 from labkit.compare.preparation.planning import ComparisonPlan
+from labkit.compare.racing.measurement import planned_conditions
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.run_facts.notes import OVERHEAD_NOTE
 from labkit.results.run_facts.overhead import overhead_text
@@ -14,24 +17,12 @@ def predicted(plan: ComparisonPlan) -> Comparison:
 
     plan.check_model()
     workload = SimulatedWorkload(plan.tasks, plan.pace)
+    notes = (*plan.notes, *filter(None, [plan.shortage]), OVERHEAD_NOTE.format(overhead_text(plan.overhead)))
     results = []
-    for number, entry in enumerate(plan.entries):
-        about = {
-            "title": plan.title,
-            "description": plan.description,
-            "focus": plan.focus,
-            "speed_up": plan.speed_up,
-            "latency": plan.latency,
-            "random_workload": plan.is_random,
-            "baseline": plan.baseline == number,
-            "notes": [
-                *plan.notes,
-                *filter(None, [plan.shortage]),
-                OVERHEAD_NOTE.format(overhead_text(plan.overhead)),
-            ],
-        }
+    for index, entry in enumerate(plan.entries):
+        conditions = replace(planned_conditions(plan, index), notes=notes)
         speeds = dict(zip(entry.names, entry.speeds, strict=True))
         results.append(
-            simulated_result(entry.strategy, entry.layout, speeds, workload, entry.prediction, about)
+            simulated_result(entry.strategy, entry.layout, speeds, workload, entry.prediction, conditions)
         )
     return Comparison(tuple(results))

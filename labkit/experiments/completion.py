@@ -23,7 +23,7 @@ from labkit.loads import Loads
 from labkit.programs.suspicions import show_warning
 from labkit.results.explanation.ending import Place
 from labkit.results.one_run.run import Run
-from labkit.results.run_facts.team import about_team
+from labkit.results.run_facts.conditions import Conditions
 
 IDLE_TIME = 0.5  # seconds without any change after which nothing more will happen
 # Seconds without a finished task, on top of the time that a task is meant to take
@@ -55,9 +55,13 @@ def finish(
         notes += experiment.programs.notes()
         # From here on the run is complete, so a cancellation only cuts the wait for the broker's metrics short.
         experiment.raise_if_ended()
-        about = _circumstances(session, experiment, seconds_per_dot)
-        if notes:
-            about["program_notes"] = notes
+        conditions = Conditions(
+            seconds_per_dot=seconds_per_dot,
+            queues=tuple(experiment.queues),
+            program_notes=tuple(notes),
+            team=tuple(experiment.ledger.routing.roster),
+        )
+        about = _provenance(session) | conditions.to_about()
         run = Run(name or session.lesson, experiment.ledger, Loads(), about)
         if experiment.sampler is not None:
             # Before the workers' channels, and their metrics, are gone.
@@ -74,16 +78,13 @@ def finish(
     return run
 
 
-def _circumstances(session: LabSession, experiment: Experiment, seconds_per_dot: float) -> dict[str, Any]:
+def _provenance(session: LabSession) -> dict[str, Any]:
     return {
         "lesson": session.lesson,
         "date": datetime.now(UTC).isoformat(timespec="seconds"),
         "broker": session.broker.kind,
         "rabbitmq": session.overview.rabbitmq_version,
         "erlang": session.overview.erlang_version,
-        "seconds_per_dot": seconds_per_dot,
-        "queues": list(experiment.queues),
-        **about_team(experiment.ledger.routing.roster),
     }
 
 

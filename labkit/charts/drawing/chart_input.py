@@ -30,7 +30,6 @@ class ChartInput:
         self.name = name
         self.run = run
         self.loads = run.loads
-        self.about = run.about
         self.facts = run.facts
         self.in_order = run.facts.conditions.in_order
 

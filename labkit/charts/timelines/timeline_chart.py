@@ -38,7 +38,6 @@ from labkit.results.one_run.task_popups import task_popups
 from labkit.results.ranking.measures import TOTAL_TIME
 from labkit.results.run_facts.pace import difference_in_work, has_programs
 from labkit.results.run_facts.run_history import RunHistory
-from labkit.results.run_facts.scaling import Scaling
 
 ALL_ROWS = 6.4  # inches that all rows may take together
 THIN_SCALE = 0.19  # of a row's height; rows only get thinner once they take more than ALL_THIN_ROWS together
@@ -352,7 +351,7 @@ def _add_task_popups(
 ) -> None:
     """Add the HTML that shows the history of each bar's task in a notebook."""
     spots = [(run_timeline.history.ledger, run_timeline.spots()) for run_timeline in timelines]
-    scalings = {run.ledger: Scaling.from_about(run.about.get("scaling")) for run in runs}
+    scalings = {run.ledger: run.facts.conditions.scaling for run in runs}
     chart.below = task_popups(spots, scalings)
     if chart.below and time_scale.note:
         chart.below += HISTORIES_IN_REAL_TIME

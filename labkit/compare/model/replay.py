@@ -1,7 +1,7 @@
 """Replay a list of tasks with a strategy's layout, and measure the outcome like a real run."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from dataclasses import replace
 
 import numpy as np
 
@@ -16,7 +16,7 @@ from labkit.ledger.roster import Roster
 from labkit.ledger.worker_setup import setup_of
 from labkit.results.one_run.simulated import Replayed, SimulatedRun, SimulatedWorkload
 from labkit.results.ranking.strategy_result import Result
-from labkit.results.run_facts.team import about_team
+from labkit.results.run_facts.conditions import Conditions
 
 
 def replay(
@@ -53,13 +53,13 @@ def simulated_result(
     speeds: Mapping[str, float],
     workload: SimulatedWorkload,
     replayed: Replayed,
-    about: Mapping[str, Any],
+    conditions: Conditions,
 ) -> Result:
-    """Return a replay's result. ``speeds`` is by worker name, and ``about`` describes the comparison."""
+    """Return a replay's result. ``speeds`` is by worker name, and ``conditions`` describe the comparison."""
     defaults = {
         **vars(WorkerSettings()),
         "seconds_per_dot": workload.pace,
-        "latency": about.get("latency", 0.0),
+        "latency": conditions.latency,
     }
     roster = Roster()
     for name, queues, settings in zip(speeds, layout.subscriptions, layout.worker_settings, strict=True):
@@ -68,19 +68,17 @@ def simulated_result(
             roster.enroll(
                 setup_of(name, "simulated", queues, {**defaults, "speed": speeds[name], **settings}), 0.0
             )
-    team = {setup.name: setup for setup in roster}
-    conditions = {
-        **about,
-        "simulated": True,
-        "strategy": strategy.settings(),
-        "queue_arguments": {name: dict(arguments) for name, arguments in layout.queues.items()},
-        "seconds_per_dot": workload.pace,
-        "speeds": dict(speeds),
-        **about_team(roster, compared=True),
-        "notes": [*about.get("notes", ()), *layout.notes, *check_model(strategy, layout)],
-    }
-    if layout.caveats:
-        conditions["caveats"] = list(layout.caveats)
-    if layout.is_chosen_live:
-        conditions["chooses_queues"] = True
-    return Result.from_run(SimulatedRun(strategy.label, conditions, workload, replayed, team))
+    conditions = replace(
+        conditions,
+        compared=True,
+        simulated=True,
+        strategy=strategy.settings(),
+        queue_arguments={name: dict(arguments) for name, arguments in layout.queues.items()},
+        chooses_queues=layout.is_chosen_live,
+        seconds_per_dot=workload.pace,
+        speeds=dict(speeds),
+        team=tuple(roster),
+        notes=(*conditions.notes, *layout.notes, *check_model(strategy, layout)),
+        caveats=layout.caveats,
+    )
+    return Result.from_run(SimulatedRun(strategy.label, conditions, workload, replayed))

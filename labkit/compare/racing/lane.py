@@ -13,6 +13,7 @@ from labkit.compare.preparation.entry import Entry
 from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing.lane_team import LaneTeam
 from labkit.compare.racing.load_routing import LoadRouter
+from labkit.compare.racing.measurement import planned_conditions
 from labkit.compare.racing.own_command import UNSEEN_STARTS, early_acks, mismatches
 from labkit.compare.racing.worker_kinds import check_entry
 from labkit.compare.strategies.scaling.scaler import Scaler
@@ -26,7 +27,6 @@ from labkit.results.one_run.run import Run
 from labkit.results.phrases import quoted
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.run_facts.scaling import Scaling
-from labkit.results.run_facts.team import about_team
 
 EXCHANGE = "by-key"
 CONFIRM_WINDOW = 1000  # messages; waiting for each confirm would spread out tasks that should arrive at once
@@ -167,48 +167,41 @@ class Lane:
         faults = run.about.setdefault("faults", [])
         self._notes += self._injector.notes([fault["what"] for fault in faults], plan.speed_up)
         if self._scaler is not None:
-            run.about["scaling"] = self._scaler.record().to_about()
             self._notes += [f"With {quoted(self.strategy.label)}, {note}" for note in self._scaler.notes()]
-        run.about |= {
-            "strategy": self.strategy.settings(),
-            "queue_arguments": {name: dict(values) for name, values in self._entry.layout.queues.items()},
-            "title": plan.title,
-            "description": plan.description,
-            "speed_up": plan.speed_up,
-            "latency": plan.latency,
-            "seconds_per_dot": self._pace,
-            "speeds": dict(zip(self._team.names, self._team.speeds, strict=True)),
-            **about_team(run.ledger.routing.roster, compared=True),
-            "baseline": plan.baseline == self.number - 1,
-            "busy": self._load.busy_with_other_programs,
-            "in_turn": plan.ran_in_turn,
-            "notes": self._notes,
-        }
+        command = ""
+        speeds = dict(zip(self._team.names, self._team.speeds, strict=True))
         if self._team.kind == "command":
+            command = str(self._team.command)
             self._record_command(run)
-        if self._caveats:
-            run.about["caveats"] = self._caveats
-        if plan.is_random:
-            run.about["random_workload"] = True
-        if self._router is not None:
-            run.about["chooses_queues"] = True
-        if for_all := [fault.what for fault in plan.faults if fault.hits(None)]:
-            run.about["scheduled_faults"] = for_all
-        if plan.focus:
-            run.about["focus"] = plan.focus
+            if not self._pace:
+                speeds = dict.fromkeys(speeds, 1.0)
+        conditions = replace(
+            planned_conditions(plan, self.number - 1),
+            strategy=self.strategy.settings(),
+            queue_arguments={name: dict(values) for name, values in self._entry.layout.queues.items()},
+            chooses_queues=self._router is not None,
+            scaling=self.scaling(),
+            seconds_per_dot=self._pace,
+            team=tuple(run.ledger.routing.roster),
+            speeds=speeds,
+            command=command,
+            busy=self._load.busy_with_other_programs,
+            scheduled_faults=tuple(fault.what for fault in plan.faults if fault.hits(None)),
+            in_turn=plan.ran_in_turn,
+            caveats=tuple(self._caveats),
+            notes=tuple(self._notes),
+        )
+        run.about |= conditions.to_about()
         self.result = Result.from_run(run)
 
     def _record_command(self, run: Run) -> None:
-        """Record the user's command, and where the tap's view of it differs from the label or is incomplete."""
+        """Record where the tap's view of the user's command differs from the label or is incomplete."""
         command = self._team.command
         attempts = run.ledger.spans()
-        run.about["command"] = str(command)
         self._caveats[:0] = mismatches(self.strategy, command, self._team.planned, run.ledger.routing.roster)
         self._caveats += early_acks(self.strategy, attempts, self._plan.tasks)
         if any(attempt.redelivered for attempt in attempts):
             self._notes.append(UNSEEN_STARTS)
-        if not self._pace:
-            run.about["speeds"] = dict.fromkeys(self._team.names, 1.0)
 
     def _producer_settings(self) -> dict[str, Any]:
         layout = self._entry.layout

@@ -1,13 +1,29 @@
-"""Measure a run for which the caller supplies the strategy, the workload and the team."""
+"""Supply what a run's record lacks for measuring it: the plan, or the strategy, the workload and the team."""
 
 from collections.abc import Sequence
 from dataclasses import replace
 
 from labkit.base import checks
+from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.strategies.strategy import Strategy
 from labkit.results.one_run.run import Run
 from labkit.results.ranking.strategy_result import Result, with_ideal
+from labkit.results.run_facts.conditions import Conditions
 from labkit.tasks import Task
+
+
+def planned_conditions(plan: ComparisonPlan, index: int) -> Conditions:
+    """Return the conditions that the plan sets for the strategy at this index, in a race or in the model."""
+    return Conditions(
+        compared=True,
+        title=plan.title,
+        description=plan.description,
+        focus=plan.focus,
+        speed_up=plan.speed_up,
+        latency=plan.latency,
+        random_workload=plan.is_random,
+        baseline=plan.baseline == index,
+    )
 
 
 def measure(

@@ -17,6 +17,7 @@ from labkit.live.state.worker_log import WorkerLog
 from labkit.loads import Load
 from labkit.results.explanation.tally import REJECTED, RETRYING, tally_of
 from labkit.results.one_run.run import Run
+from labkit.results.run_facts.conditions import Conditions
 from labkit.results.run_facts.cost import end_of_run
 
 MAX_LANE_WORKERS = 16
@@ -120,7 +121,7 @@ class LanePicture(Picture):
         if self._run is not None:
             return finding(self._run)
         # A live lane gets its run only after the broker's statistics have settled, which takes seconds.
-        about = {"focus": self._workload.focus, "speed_up": self._dispatch.speed_up}
+        about = Conditions(focus=self._workload.focus, speed_up=self._dispatch.speed_up).to_about()
         return finding(Run(self.title, self.state.ledger, about=about))
 
     def _progress_report(self, time: str, flaws: Sequence[str]) -> tuple[str, str]:

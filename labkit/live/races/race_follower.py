@@ -17,6 +17,7 @@ from labkit.live.scenes.scene import Scene
 from labkit.live.state.dispatch import Dispatch, Workload, has_single_active_consumer, short_name
 from labkit.live.state.run_state import RunState
 from labkit.results.one_run.run import Run
+from labkit.results.run_facts.conditions import Conditions
 
 MAX_INTERVAL = 0.5  # seconds between two scenes during a run: without new ones the browser stops the clock
 MAX_CPU_SHARE = 0.04  # of one core; if drawing needs more, there are fewer scenes
@@ -92,9 +93,7 @@ class LaneFollower:
         film = {"title": race.title, "caption": race.description, "legend": self._workload.legend}
         if not self.ledger.task_ids():
             return {**film, "scenes": [{**self._empty_lane(final=True), "t": 0.0}]}
-        about: dict[str, Any] = {"focus": race.focus, "speed_up": race.speed_up}
-        if (scaling := self.lane.scaling()) is not None:
-            about["scaling"] = scaling.to_about()
+        about = Conditions(focus=race.focus, speed_up=race.speed_up, scaling=self.lane.scaling()).to_about()
         run = Run(self.lane.strategy.label, self.ledger, about=about)
         return {**lane_film(run, stopped=True), **film}
 

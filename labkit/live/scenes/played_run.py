@@ -94,15 +94,15 @@ def _read_settings(run: Run) -> None:
     """Fill in the queues and the dispatch settings from what the run has saved, unless a live view has seen them."""
     seen = observations_of(run.ledger)
     routing = run.ledger.routing
-    queues = run.about.get("queues")
-    if "strategy" in run.about or "scaling" in run.about or run.facts.conditions.speed_up != 1:
+    conditions = run.facts.conditions
+    queues = conditions.queues
+    if conditions.compared or conditions.scaling is not None or conditions.speed_up != 1:
         seen.dispatch = Dispatch.of(run)
     # The model doesn't record which queue a task was in.
-    if not seen.queues and not run.facts.conditions.simulated:
+    if not seen.queues and not conditions.simulated:
         consumed = [queue for subscription in routing.subscriptions.values() for queue in subscription.queues]
         names = list(dict.fromkeys([*routing.queue_of.values(), *consumed]))
-        if isinstance(queues, list):  # in the order in which they were declared
-            names.sort(key=lambda name: queues.index(name) if name in queues else len(queues))
-        if not names and isinstance(queues, list) and len(queues) == 1:
-            names = [str(queues[0])]
+        names.sort(key=lambda name: queues.index(name) if name in queues else len(queues))
+        if not names and len(queues) == 1:
+            names = list(queues)
         seen.queues.update(dict.fromkeys(names, DeclaredQueue()))

@@ -4,6 +4,7 @@ Recording a large replay event by event would take ten times as long as simulati
 needs come straight from the replay, and the ledger is written only if something else asks for it.
 """
 
+import copy
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
@@ -15,7 +16,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from labkit.ledger import Kind, Ledger, Span, WorkerSetup
+from labkit.ledger import Kind, Ledger, Span
 from labkit.ledger.connections import ConnectionTimes
 from labkit.ledger.events import Counts
 from labkit.ledger.evidence import Evidence
@@ -32,7 +33,6 @@ from labkit.tasks import Task
 from labkit.tasks.schedule import bursts
 
 Seconds = npt.NDArray[np.float64]
-Team = Mapping[str, WorkerSetup]  # each worker that runs, by name
 EventRow = tuple[float, Kind, str | None, str | None, str | None, int]
 
 
@@ -105,15 +105,16 @@ class SimulatedFacts(RunFacts):
     """The facts of a replay. They equal what ``RunFacts`` would compute from ``ledger``."""
 
     def __init__(
-        self, about: Mapping[str, Any], workload: SimulatedWorkload, replayed: Replayed, team: Team
+        self, about: Mapping[str, Any], original: Conditions, workload: SimulatedWorkload, replayed: Replayed
     ) -> None:
-        self.conditions = Conditions.from_about(about, team.values())
+        # A user can edit ``about``, but that doesn't change which workers the replay had.
+        team = {setup.name: setup for setup in original.team}
+        self.conditions = Conditions.from_about(about, original.team)
         self.workload = workload
         self.replayed = replayed
-        self._about = about
         self._computed = {}
         self._team = team
-        self._names = list(self.conditions.speeds)
+        self._names = list(original.speeds)
         count = len(workload.tasks)
         self.counts = Counts(count, waiting=0, in_flight=0, done=count, dead_lettered=0, unroutable=0, lost=0)
         self.tasks = workload.tasks
@@ -133,9 +134,6 @@ class SimulatedFacts(RunFacts):
         self.was_busy = False
         self.disruptions = []
         self.connections = {name: ConnectionTimes([(0.0, math.inf)]) for name in team}
-
-    def __reduce__(self) -> tuple[object, ...]:
-        return SimulatedFacts, (self._about, self.workload, self.replayed, self._team)
 
     def task_ids(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> frozenset[str]:
         return self.workload.task_ids(label_of, labels)
@@ -240,7 +238,7 @@ class SimulatedColumns(TaskColumns):
         once = np.ones(len(workload.ids), dtype=np.int64)
         return columns | {
             "task": workload.ids,
-            "worker": np.array(list(self.facts.conditions.speeds), dtype=object)[replayed.workers],
+            "worker": np.array(self.facts._names, dtype=object)[replayed.workers],
             "published": workload.arrivals,
             "delivered": replayed.delivered,
             "started": replayed.started,
@@ -271,21 +269,28 @@ class SimulatedColumns(TaskColumns):
 class SimulatedRun(Run):
     """A run that the model worked out. It has no ``loads``, because no broker was there to count."""
 
+    _facts: SimulatedFacts | None
+
     def __init__(
-        self, name: str, about: dict[str, Any], workload: SimulatedWorkload, replayed: Replayed, team: Team
+        self, name: str, conditions: Conditions, workload: SimulatedWorkload, replayed: Replayed
     ) -> None:
         self.name = name
         self.loads = Loads()
-        self.about = about
-        self._simulated = SimulatedFacts(about, workload, replayed, team)
+        self.about = conditions.to_about()
+        self._replay = (conditions, workload, replayed)
+        self._facts = None
 
     @property
     def facts(self) -> SimulatedFacts:
-        return self._simulated
+        if self._facts is None or self._facts_source != (self.about,):
+            about = copy.deepcopy(self.about)
+            self._facts = SimulatedFacts(about, *self._replay)
+            self._facts_source = (about,)
+        return self._facts
 
     @property
     def ledger(self) -> Ledger:  # type: ignore[override]
-        return self._simulated.ledger
+        return self.facts.ledger
 
     def _columns(self) -> SimulatedColumns:
-        return SimulatedColumns(self._simulated)
+        return SimulatedColumns(self.facts)

@@ -144,7 +144,7 @@ def task_history(run: Run | Ledger, task: str) -> TaskHistory:
             f"Expected a run, got {run!r}.", do="Pass the run that lab.finish() or lab.run() returned."
         )
     task_id = _find(ledger.before_cleanup(), task)
-    scaling = Scaling.from_about(run.about.get("scaling")) if isinstance(run, Run) else None
+    scaling = run.facts.conditions.scaling if isinstance(run, Run) else None
     return task_histories(ledger, [task_id], scaling)[task_id]
 
 

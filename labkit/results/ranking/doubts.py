@@ -154,10 +154,10 @@ def _setup(result: Result) -> tuple[object, ...]:
     settings = {name: value for name, value in result.settings.items() if name not in ("name", "label")}
     return (
         settings,
-        result.run.about.get("command") or "",
+        conditions.command,
         {setup.kind for setup in conditions.team},
         conditions.speeds,
         conditions.latency,
-        conditions.seconds_per_dot,
+        conditions.pace,
         conditions.queue_arguments,
     )

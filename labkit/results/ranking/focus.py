@@ -9,7 +9,6 @@ from statistics import fmean, variance
 from labkit.base.words import called
 from labkit.results.phrases import one_line
 from labkit.results.ranking.strategy_result import Result
-from labkit.results.run_facts.about_values import as_list, as_mapping, as_positive
 from labkit.results.run_facts.facts import RunFacts
 from labkit.results.run_facts.fault_records import OUTAGE, FaultRecord
 from labkit.results.run_facts.notes import has_added_classes, has_added_priorities
@@ -56,13 +55,12 @@ def requested_faults(results: Sequence[Result]) -> set[str]:
     """
     kinds = set()
     for result in results:
-        about = result.run.about
-        if "strategy" not in about:
+        conditions = result.facts.conditions
+        if not conditions.compared:
             kinds |= {fault.kind for fault in result.facts.faults}
         # A fault can hit without having been scheduled, such as one from a button.
-        injected = [as_mapping(fault).get("what") for fault in as_list(about.get("faults"))]
-        for what in [*as_list(about.get("scheduled_faults")), *injected]:
-            kinds.add(FaultRecord(str(what), "", 0.0).kind)
+        kinds |= {fault.kind for fault in conditions.faults}
+        kinds |= {FaultRecord(what, "", 0.0).kind for what in conditions.scheduled_faults}
     return kinds
 
 
@@ -174,7 +172,7 @@ def _busiest_keys(results: Sequence[Result]) -> frozenset[str]:
 
 def _planned_pace(results: Sequence[Result]) -> float:
     """Return the seconds that a dot was meant to take. A measured pace would differ from one strategy to the next."""
-    planned = max(as_positive(result.run.about.get("seconds_per_dot")) for result in results)
+    planned = max(result.facts.conditions.seconds_per_dot for result in results)
     return planned or ASSUMED_PACE / results[0].facts.conditions.speed_up
 
 

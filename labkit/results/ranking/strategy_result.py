@@ -108,7 +108,7 @@ class Result:
         # The ideal times assume a fixed team.
         if not facts.conditions.speeds or facts.scaling is not None:
             return result
-        pace = facts.conditions.seconds_per_dot
+        pace = facts.conditions.pace
         # A worker with a pace of its own counts as faster or slower.
         factors = {
             setup.name: pace / setup.seconds_per_dot
@@ -173,7 +173,7 @@ class Result:
     @cached_property
     def sheds_load(self) -> bool:
         """True if some tasks were done, and the rest were lost undelivered from a queue with a length limit or TTL."""
-        has_limit = any(f"x-{name}" in self.facts.conditions.queue_arguments for name in DROPPING_SETTINGS)
+        has_limit = any(self.facts.conditions.any_queue_has(f"x-{name}") for name in DROPPING_SETTINGS)
         if not has_limit or not 0 < self.done < self.total or self.facts.lost_broker:
             return False
         undelivered = self.total - len(self.facts.first_attempts)
@@ -237,7 +237,7 @@ class Result:
         It also doesn't apply if the run beat it, which means that a worker sped up during the run.
         """
         # The bound assumes that the team never changes.
-        if self.run.about.get("faults") or self.facts.lost_broker:
+        if self.facts.conditions.faults or self.facts.lost_broker:
             return None
         if not self.bound or not self.complete or self.makespan < self.bound * (1 - TIMING_ERROR):
             return None

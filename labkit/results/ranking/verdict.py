@@ -84,7 +84,7 @@ class Verdict:
 
     def __init__(self, results: Sequence[Result]) -> None:
         self.results = list(results)
-        chosen = [result for result in results if result.facts.conditions.is_baseline]
+        chosen = [result for result in results if result.facts.conditions.baseline]
         self.baseline = next(iter([*chosen, *results]), None)
         self.focus = focus_of(results)
         self.groups = groups_of(results, self.focus)

@@ -1,106 +1,121 @@
-"""Read the conditions of a run from the records of its workers and from its ``about``."""
+"""Declare the conditions of a run, and convert them to and from the plain data in ``run.about``."""
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from functools import cached_property
+import copy
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, fields
+from functools import cached_property, partial
 from typing import Any
 
 from labkit.base.words import natural
 from labkit.ledger import WorkerSetup
 from labkit.results.run_facts.about_values import (
-    as_list,
     as_mapping,
+    as_mappings,
     as_numbers,
     as_positive,
     as_sentences,
     as_text,
+    as_texts,
+    is_true,
 )
+from labkit.results.run_facts.fault_records import FaultRecord, as_faults
+from labkit.results.run_facts.scaling import Scaling
+from labkit.results.run_facts.team import about_team
+
+# Where a run comes from
+LAB = "lab"
+RACE = "race"
+MODEL = "model"
+
+
+def _entry(parse: Callable[[object], object], *always_in: str) -> Any:
+    """Declare a key of ``about``. ``parse`` turns a missing or damaged value into the default.
+
+    The default is written only for the origins in ``always_in``, where scripts can count on the key.
+    """
+    return field(default_factory=partial(parse, None), metadata={"parse": parse, "always_in": always_in})
 
 
 @dataclass(frozen=True)
 class Conditions:
-    """What the runner recorded about a run. Times are in seconds on the clock, so they include any speed-up.
+    """What the runner recorded about a run. Times are in seconds on the clock, so they include any speed-up."""
 
-    Attributes:
-        title: The name of the workload, or "".
-        description: A description of the workload, or "".
-        focus: The focus that was asked for, or "".
-        in_turn: A sentence that explains why the strategies didn't race, or "".
-        notes: Further sentences for the verdict.
-        strategy: The strategy's settings.
-        queue_arguments: The arguments of all queues, merged.
-        is_baseline: True if this run was chosen as the baseline.
-        busy: True if the runner saw other programs keep the computer busy. That is only one sign of a busy
-            computer, so ask ``RunFacts.was_busy`` instead.
-        simulated: True if the model worked out the run, and no broker was involved.
-        speed_up: How many times as fast as the workload's own clock the run was.
-        latency: The one-way delay between the workers and the broker.
-        seconds_per_dot: How long one dot was planned to take, or 0 if that is unknown.
-        speeds: The initial speed of each worker that a comparison had available, by name. It's empty for other runs.
-        team: The record of each worker, in the order in which they joined.
-        is_random: True if the tasks were drawn at random, or if the producer chose their queues, which involves chance.
-        program_notes: Sentences about the run's programs, for its explanation.
-        caveats: Sentences that say why the strategy's label may not describe what ran.
-        command: The command that started the workers, or "".
-    """
+    # The workload
+    title: str = _entry(as_text, RACE, MODEL)
+    description: str = _entry(as_text, RACE, MODEL)
+    random_workload: bool = _entry(is_true, MODEL)  # the tasks were drawn at random
+    # How many times as fast as the workload's own clock the run was
+    speed_up: float = _entry(lambda value: as_positive(value) or 1.0, RACE, MODEL)
+    seconds_per_dot: float = _entry(as_positive, LAB, RACE, MODEL)  # the runner's setting; see ``pace``
 
-    title: str
-    description: str
-    focus: str
-    in_turn: str
-    notes: tuple[str, ...]
-    strategy: Mapping[str, Any]
-    queue_arguments: Mapping[str, Any]
-    is_baseline: bool
-    busy: bool
-    simulated: bool
-    speed_up: float
-    latency: float
-    seconds_per_dot: float
-    speeds: Mapping[str, float]
-    team: tuple[WorkerSetup, ...]
-    is_random: bool = False
-    program_notes: tuple[str, ...] = ()
-    caveats: tuple[str, ...] = ()
-    command: str = ""
+    # The strategy and its queues
+    strategy: Mapping[str, Any] = _entry(as_mapping)  # its settings
+    baseline: bool = _entry(is_true, RACE, MODEL)  # it was chosen as the baseline
+    queues: tuple[str, ...] = _entry(as_texts, LAB)  # in the order in which they were declared
+    queue_arguments: Mapping[str, Mapping[str, Any]] = _entry(as_mappings)  # by queue
+    chooses_queues: bool = _entry(is_true)  # the producer chose each task's queue as it published
+    scaling: Scaling | None = _entry(Scaling.from_about)  # with the ledger's times
+
+    # The workers
+    team: tuple[WorkerSetup, ...] = ()  # in the order in which they joined
+    speeds: Mapping[str, float] = _entry(as_numbers)  # initial, by name; empty outside a comparison
+    latency: float = _entry(as_positive, RACE, MODEL)  # one way, between the workers and the broker
+    command: str = _entry(as_text)  # the user's command that started them
+
+    # The circumstances
+    compared: bool = False  # the run was part of a comparison
+    simulated: bool = _entry(is_true)  # the model worked out the run, and no broker was involved
+    busy: bool = _entry(is_true, RACE)  # only one sign of a busy computer, so ask ``RunFacts.was_busy``
+    faults: tuple[FaultRecord, ...] = ()  # injected, and hit; ``faults_that_hit`` writes their entry
+    scheduled_faults: tuple[str, ...] = _entry(as_texts)  # their names, whether or not they hit
+
+    # For the verdict and the explanation
+    focus: str = _entry(as_text, MODEL)  # the focus that was asked for
+    in_turn: str = _entry(as_text, RACE)  # why the strategies didn't race
+    caveats: tuple[str, ...] = _entry(as_sentences)  # why the strategy's label may not describe what ran
+    notes: tuple[str, ...] = _entry(as_texts, RACE, MODEL)  # further sentences for the verdict
+    program_notes: tuple[str, ...] = _entry(as_texts)  # sentences about the run's programs
 
     @classmethod
     def from_about(
         cls, about: Mapping[str, Any], recorded: Iterable[WorkerSetup] = (), names: Iterable[str] = ()
     ) -> Conditions:
-        """Return the conditions of a run whose ledger has these ``recorded`` workers, and events with these ``names``.
-
-        A field that is missing or has the wrong type gets a neutral value.
-        """
+        """Return the conditions of a run whose ledger has ``recorded`` workers, and events with these ``names``."""
         team = tuple(recorded) or tuple(WorkerSetup(name, number) for number, name in enumerate(names, 1))
+        values = {key: entry["parse"](about.get(key)) for key, entry in _ENTRIES.items()}
         # A worker that the strategy has no use for never starts, but still counts toward the ideal time.
-        speeds = as_numbers(about.get("speeds"))
+        speeds = values["speeds"]
         speeds |= {setup.name: setup.speed for setup in team if setup.speed and setup.name in speeds}
-        queue_arguments: dict[str, Any] = {}
-        for arguments in as_mapping(about.get("queue_arguments")).values():
-            queue_arguments.update(as_mapping(arguments))
-        return cls(
-            title=as_text(about.get("title")),
-            description=as_text(about.get("description")),
-            focus=as_text(about.get("focus")),
-            in_turn=as_text(about.get("in_turn")),
-            notes=tuple(filter(None, map(as_text, as_list(about.get("notes"))))),
-            program_notes=tuple(filter(None, map(as_text, as_list(about.get("program_notes"))))),
-            caveats=as_sentences(about.get("caveats")),
-            command=as_text(about.get("command")),
-            strategy=as_mapping(about.get("strategy")),
-            queue_arguments=queue_arguments,
-            is_baseline=about.get("baseline") is True,
-            busy=about.get("busy") is True,
-            simulated=about.get("simulated") is True,
-            speed_up=as_positive(about.get("speed_up")) or 1.0,
-            latency=as_positive(about.get("latency")),
-            # Without the speeds, this is only the lab's default, which the workers may not have used.
-            seconds_per_dot=as_positive(about.get("seconds_per_dot")) if speeds else 0.0,
-            speeds=speeds,
-            team=team,
-            is_random=about.get("random_workload") is True or about.get("chooses_queues") is True,
-        )
+        return cls(**values, faults=as_faults(about.get("faults")), compared="strategy" in about, team=team)
+
+    def to_about(self) -> dict[str, Any]:
+        """Return the entries for ``run.about``."""
+        origin = LAB
+        if self.compared:
+            origin = MODEL if self.simulated else RACE
+        about = about_team(self.team, compared=self.compared)
+        for key, entry in _ENTRIES.items():
+            value = getattr(self, key)
+            if isinstance(value, Scaling):
+                about[key] = value.to_about()
+            elif origin in entry["always_in"] or value != entry["parse"](None):
+                about[key] = list(value) if isinstance(value, tuple) else copy.deepcopy(value)
+        return about
+
+    @property
+    def pace(self) -> float:
+        """How long one dot was planned to take, or 0 if that is unknown."""
+        # Without the speeds, the setting is only the lab's default, which the workers may not have used.
+        return self.seconds_per_dot if self.speeds else 0.0
+
+    @property
+    def is_random(self) -> bool:
+        """True if another seed would change the run."""
+        return self.random_workload or self.chooses_queues
+
+    def any_queue_has(self, argument: str) -> bool:
+        """Return True if any of the strategy's queues was declared with this argument."""
+        return any(argument in arguments for arguments in self.queue_arguments.values())
 
     @cached_property
     def workers(self) -> tuple[str, ...]:
@@ -150,3 +165,6 @@ class Conditions:
         """Return the workers in the order in which they were set up, and then the others by name."""
         order = {name: number for number, name in enumerate(self.workers)}
         return sorted(workers, key=lambda name: (order.get(name, len(self.workers)), natural(name)))
+
+
+_ENTRIES = {entry.name: entry.metadata for entry in fields(Conditions) if entry.metadata}

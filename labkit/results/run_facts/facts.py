@@ -59,7 +59,6 @@ class RunFacts:
         self.conditions = Conditions.from_about(about, ledger.routing.roster, ledger.workers)
         self.counts = self.ledger.counts()
         self.records = self.ledger.worker_records()
-        self._about = about
         self._computed: dict[object, object] = {}
 
     def once[Fact](self, compute: Callable[..., Fact], *arguments: object) -> Fact:
@@ -109,8 +108,8 @@ class RunFacts:
     def start(self) -> float:
         """The ledger's time at which there was first both a task and a connected worker, or a task and a scaler."""
         beginnings = [event.time for event in islice(self.ledger.events({Kind.CONNECTED}), 1)]
-        if (scaling := Scaling.from_about(self._about.get("scaling"))) is not None:
-            beginnings.append(scaling.began)
+        if self.conditions.scaling is not None:
+            beginnings.append(self.conditions.scaling.began)
         return max(self.first_task or 0.0, min(beginnings, default=0.0))
 
     @cached_property
@@ -234,7 +233,7 @@ class RunFacts:
         total = max([0.0, *(event.time - self.start for event in self.finishes)])
         burst_tasks = [
             [self.tasks[position].id for position in positions]
-            for positions in bursts(self.tasks, self.conditions.seconds_per_dot)
+            for positions in bursts(self.tasks, self.conditions.pace)
         ]
         return TaskTimes(ready, started, finished, total, burst_tasks)
 
@@ -288,7 +287,7 @@ class RunFacts:
     @cached_property
     def work(self) -> dict[str, float]:
         """How long each task takes at speed 1, by task ID. Without a known pace, the run's own average is used."""
-        pace = self.conditions.seconds_per_dot
+        pace = self.conditions.pace
         if not pace and (cost := sum(task.cost for task in self.tasks if task.id in self.first_attempts)):
             pace = sum(self.busy_seconds.values()) / cost
         return {task.id: task.cost * pace for task in self.tasks}
@@ -328,9 +327,8 @@ class RunFacts:
     @cached_property
     def scaling(self) -> Scaling | None:
         """What the run's autoscaler saw and did, or None if it had none."""
-        if "scaling" not in self._about:
-            return None
-        return Scaling.from_about(self._about["scaling"], self.start)
+        scaling = self.conditions.scaling
+        return None if scaling is None else scaling.since(self.start)
 
     @cached_property
     def done_word(self) -> str:
@@ -421,7 +419,8 @@ class RunFacts:
     @cached_property
     def faults(self) -> list[FaultRecord]:
         """The faults that hit the run, in order. Their times count from the first task."""
-        return faults_of(self.ledger, self._about)
+        conditions = self.conditions
+        return faults_of(self.ledger, conditions.faults, conditions.scaling, compared=conditions.compared)
 
     @cached_property
     def interventions(self) -> list[Intervention]:
@@ -466,14 +465,14 @@ class RunFacts:
         """
         conditions = self.conditions
         changed_speed = {fault.worker for fault in self.faults if speed_factor(fault.kind) != 1}
-        follows_schedule = conditions.seconds_per_dot and not (self.outages or self.lost_broker)
+        follows_schedule = conditions.pace and not (self.outages or self.lost_broker)
         return PlannedTimes(
             arrivals=self.arrivals if follows_schedule else self.times.ready,
             # The handlers of other kinds of tasks take time of their own.
             work={
-                task.id: task.cost * conditions.seconds_per_dot
+                task.id: task.cost * conditions.pace
                 for task in self.tasks
-                if task.kind == "dots" and conditions.seconds_per_dot
+                if task.kind == "dots" and conditions.pace
             },
             speeds={name: speed for name, speed in conditions.speeds.items() if name not in changed_speed},
             pauses={

@@ -1,8 +1,8 @@
 """List the faults that really hit a run."""
 
 import math
-from collections.abc import Iterator, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from labkit.base.words import called
 from labkit.faults import JOIN, find_fault
@@ -10,7 +10,7 @@ from labkit.ledger import Kind, Ledger
 from labkit.ledger.connections import LIFECYCLE, connection_times
 from labkit.ledger.lab_actions import Action
 from labkit.results.phrases import one_line
-from labkit.results.run_facts.about_values import as_list, is_number
+from labkit.results.run_facts.about_values import as_list, as_mapping, as_text, as_time
 from labkit.results.run_facts.scaling import Scaling
 
 OUTAGE = "outage"  # the broker went down, in whatever way
@@ -59,16 +59,21 @@ class FaultRecord(NamedTuple):
         return self.kind == other.kind and same_worker and same_moment
 
 
-def faults_of(ledger: Ledger, about: Mapping[str, Any]) -> list[FaultRecord]:
+def as_faults(value: object) -> tuple[FaultRecord, ...]:
+    """Return the faults that ``run.about`` lists. One whose time is damaged gets infinity."""
+    return tuple(
+        FaultRecord(str(fault.get("what")), as_text(fault.get("worker")), as_time(fault.get("after")))
+        for fault in map(as_mapping, as_list(value))
+    )
+
+
+def faults_of(
+    ledger: Ledger, injected: Iterable[FaultRecord], scaling: Scaling | None, *, compared: bool
+) -> list[FaultRecord]:
     """Return the faults that were injected, and the crashes and outages that only the events show, in order."""
-    faults = [
-        FaultRecord(str(fault.get("what")), one_line(str(fault.get("worker") or "")), fault["after"])
-        for fault in as_list(about.get("faults"))
-        if isinstance(fault, dict) and is_number(fault.get("after"))
-    ]
+    faults = [fault for fault in injected if fault.after < math.inf]
     kinds = {fault.kind for fault in faults}
     begin = ledger.first_task_time() or 0.0
-    scaling = Scaling.from_about(about.get("scaling"))
     if "crash" not in kinds:
         records = ledger.worker_records()
         kills = {(deed.client, deed.time) for deed in ledger.interventions() if deed.action is Action.KILL}
@@ -87,7 +92,7 @@ def faults_of(ledger: Ledger, about: Mapping[str, Any]) -> list[FaultRecord]:
             if up > begin and not was_over:
                 faults.append(FaultRecord(OUTAGE, "", max(0.0, down - begin)))
         # Outside a comparison, a program may cut connections without listing that as a fault.
-        if "strategy" in about and not ledger.downtimes():
+        if compared and not ledger.downtimes():
             faults += _disconnections(ledger, {fault.worker for fault in faults if fault.kind != JOIN})
     return sorted(faults, key=lambda fault: fault.after)
 

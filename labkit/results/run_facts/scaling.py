@@ -7,7 +7,14 @@ from dataclasses import dataclass
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from labkit.results.run_facts.about_values import as_list, as_mapping, as_positive, as_text, is_number
+from labkit.results.run_facts.about_values import (
+    as_list,
+    as_mapping,
+    as_positive,
+    as_text,
+    as_time,
+    is_number,
+)
 
 # Why a scaler gave up
 NO_PROGRESS = "no progress"
@@ -102,21 +109,14 @@ class Scaling:
         return {"began": self.began, "readings": readings, "shifts": shifts, "gave_up": self.gave_up}
 
     @classmethod
-    def from_about(cls, value: object, origin: float = 0.0) -> Scaling | None:
-        """Return the record with its times counted from ``origin``, or None for a run without a scaler.
-
-        Damaged entries are left out.
-        """
+    def from_about(cls, value: object) -> Scaling | None:
+        """Return the record without its damaged entries, or None for a run without a scaler."""
         data = as_mapping(value)
         if not is_number(data.get("began")):
             return None
-
-        def time(number: object) -> float:
-            return number - origin if is_number(number) else math.inf
-
         readings = [
             Reading(
-                time(row["time"]),
+                row["time"],
                 _count(row.get("ready")),
                 _count(row.get("unacknowledged")),
                 _count(row.get("workers")) or 0,
@@ -127,15 +127,24 @@ class Scaling:
         shifts = [
             Shift(
                 as_text(row.get("worker")),
-                time(row["requested"]),
-                time(row.get("dismissed")),
-                time(row.get("left")),
+                row["requested"],
+                as_time(row.get("dismissed")),
+                as_time(row.get("left")),
                 row.get("was_killed") is True,
             )
             for row in map(as_mapping, as_list(data.get("shifts")))
             if is_number(row.get("requested"))
         ]
-        return cls(time(data["began"]), tuple(readings), tuple(shifts), as_text(data.get("gave_up")))
+        return cls(data["began"], tuple(readings), tuple(shifts), as_text(data.get("gave_up")))
+
+    def since(self, origin: float) -> Scaling:
+        """Return the record with its times counted from ``origin``."""
+        readings = [reading._replace(time=reading.time - origin) for reading in self.readings]
+        shifts = [
+            Shift(worker, requested - origin, dismissed - origin, left - origin, was_killed)
+            for worker, requested, dismissed, left, was_killed in self.shifts
+        ]
+        return Scaling(self.began - origin, tuple(readings), tuple(shifts), self.gave_up)
 
     def reading_at(self, time: float) -> Reading | None:
         """Return the reading that held at this time, or None before the first one."""

@@ -76,7 +76,7 @@ def _stranded(facts: RunFacts, enough: float) -> Finding | None:
 
 def _dropped(facts: RunFacts, enough: float) -> Finding | None:
     counts = facts.counts
-    limits = tuple(name for name in kinds.QUEUE_LIMITS if name in facts.conditions.queue_arguments)
+    limits = tuple(filter(facts.conditions.any_queue_has, kinds.QUEUE_LIMITS))
     undelivered = (
         counts.total - len(facts.first_attempts) - counts.waiting - counts.in_flight - counts.unpublished
     )

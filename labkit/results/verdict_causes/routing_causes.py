@@ -54,14 +54,9 @@ class WrongQueues(Finding):
         )
 
 
-def chooses_queues(result: Result) -> bool:
-    """Return True if the producer chose each task's queue as it published."""
-    return result.run.about.get("chooses_queues") is True
-
-
 def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | None:
     """Return how the producer's choices made ``worse`` lose, or None if they don't explain that."""
-    if not chooses_queues(worse) or measure.group is not None:
+    if not worse.facts.conditions.chooses_queues or measure.group is not None:
         return None
     if worse.facts.faults:
         return attributed(worse.name, _late_newcomer(better, worse))
@@ -91,7 +86,7 @@ def _is_comparable(better: Result, worse: Result) -> bool:
     """Return True if both runs had the same team of equal workers, each with one slot and, in ``worse``, one queue."""
     is_same_team = better.facts.conditions.speeds == worse.facts.conditions.speeds
     has_one_slot_each = (
-        better.slots == worse.slots == worse.workers == len(worse.run.about.get("queue_arguments", ()))
+        better.slots == worse.slots == worse.workers == len(worse.facts.conditions.queue_arguments)
     )
     return is_same_team and has_one_slot_each and not activity.slower_workers(worse.facts)
 

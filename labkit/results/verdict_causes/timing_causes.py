@@ -132,7 +132,7 @@ def _slow_deliveries(better: Result, worse: Result, enough: float) -> Finding | 
         return {name: [median(own)] * len(own) for name, own in times.items() if len(own) >= MIN_FETCHES}
 
     facts = worse.facts
-    if len(worse.run.about.get("queue_arguments", ())) != 1 or facts.conditions.poll_intervals:
+    if len(facts.conditions.queue_arguments) != 1 or facts.conditions.poll_intervals:
         return None
     fetches = usual_fetches(facts)
     longest = max((own[0] for own in fetches.values()), default=0.0)

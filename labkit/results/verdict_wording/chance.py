@@ -53,7 +53,7 @@ def _beats_any_routing(better: Result, worse: Result) -> bool:
     """Return True if only the routing of ``worse`` was random, and even the luckiest choices would have been slower."""
     facts = worse.facts
     conditions = facts.conditions
-    if is_random([better]) or worse.run.about.get("random_workload"):
+    if is_random([better]) or conditions.random_workload:
         return False
     # The lower bound doesn't hold if a worker sped up, or if tasks arrived before the clock started.
     if any(fault.kind != JOIN for fault in facts.faults) or facts.head_start > NOISE_SECONDS:
@@ -64,5 +64,5 @@ def _beats_any_routing(better: Result, worse: Result) -> bool:
         return False
     speeds = [conditions.speeds[name] for name in team]
     slots = [conditions.slots_of(name) for name in team]
-    bound = with_ideal(worse, facts.tasks, speeds, conditions.seconds_per_dot, slots).bound
+    bound = with_ideal(worse, facts.tasks, speeds, conditions.pace, slots).bound
     return not TOTAL_TIME.is_noise(better.makespan, bound)

@@ -8,7 +8,6 @@ from labkit import Strategy, tasks
 from labkit.compare import Fault, Result, plan_comparison, simulate
 from labkit.errors import LabError, UsageError
 from labkit.results.one_run.run import Run
-from labkit.results.verdict_causes import routing_causes
 
 
 def race(lab, *arguments, **settings):
@@ -44,7 +43,7 @@ def test_a_race_makes_the_same_random_choices_as_the_model_and_can_be_saved(lab,
     comparison[1].run.save(tmp_path / "run.jsonl")
     loaded = Result.from_run(Run.load(tmp_path / "run.jsonl"))
     assert Strategy.from_settings(loaded.settings) == Strategy.parse("shortest-queue,refresh=60")
-    assert routing_causes.chooses_queues(loaded)
+    assert loaded.facts.conditions.chooses_queues
 
 
 def test_exact_loads_rise_with_each_task_and_fall_when_it_finishes(lab):

@@ -39,6 +39,18 @@ def test_the_facts_of_a_replay_equal_those_of_its_record(seed):
     assert attempts[0] == attempts[1]
 
 
+def test_what_a_user_writes_to_about_takes_effect_and_is_saved(tmp_path):
+    (result,) = simulate(["prefetch"], [2, 1], names=["Ada", "Ben"], workers=2)
+    run = result.run
+    assert run.facts is result.facts
+    run.about |= {"seed": 7, "speed_up": 10}
+    run.about["speeds"].clear()
+    assert run.facts.workload_seconds(1) == 10
+    assert list(run.to_dataframe().worker) == ["Ada", "Ben"]
+    loaded = Run.load(run.save(tmp_path / "run.jsonl"))
+    assert (loaded.about["seed"], loaded.facts.conditions.speed_up) == (7, 10)
+
+
 def test_a_replay_times_its_bursts():
     (result,) = simulate(
         ["prefetch"], tasks.bursts(12, 4, 10, cost=1), workers=2, seconds_per_dot=0.5, overhead=0

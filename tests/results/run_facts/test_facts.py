@@ -1,6 +1,8 @@
 """The facts of a run, in exact numbers."""
 
+import json
 import math
+from dataclasses import replace
 
 import pytest
 from support.results.simulated_runs import fault, scripted, simulated, workload
@@ -14,6 +16,7 @@ from labkit.results import Result, Run, Waits
 from labkit.results.phrases import factor_text, quoted, time_range, worker_names
 from labkit.results.run_facts.conditions import Conditions
 from labkit.results.run_facts.fault_records import FaultRecord
+from labkit.results.run_facts.scaling import Scaling, Shift
 from labkit.tasks import Task
 
 pytestmark = pytest.mark.quick
@@ -265,9 +268,9 @@ def test_conditions_are_read_from_the_runs_description():
         "title": "A title",
         "notes": ("One",),
         "program_notes": ("Two",),
-        "is_baseline": True,
+        "baseline": True,
         "busy": True,
-        "queue_arguments": {"a": 1, "b": 2},
+        "queue_arguments": {"first": {"a": 1}, "second": {"b": 2}},
     }
     assert {name: getattr(conditions, name) for name in expected} == expected
 
@@ -275,9 +278,46 @@ def test_conditions_are_read_from_the_runs_description():
 @pytest.mark.parametrize("junk", [None, -1, math.inf, math.nan, [None], {"Ada": "fast"}, {"Ada": 0}])
 def test_damaged_conditions_get_neutral_values(junk):
     fields = ("title", "notes", "baseline", "busy", "speed_up", "latency", "speeds", "queue_arguments")
-    conditions = vars(Conditions.from_about({**dict.fromkeys(fields, junk), "seconds_per_dot": 1}))
-    assert conditions.pop("speed_up") == 1
-    assert not any(conditions.values())
+    conditions = Conditions.from_about({**dict.fromkeys(fields, junk), "seconds_per_dot": 1})
+    assert (conditions.pace, conditions.speed_up) == (0, 1)
+    assert not any(conditions.queue_arguments.values())
+    assert replace(conditions, queue_arguments={}) == Conditions(seconds_per_dot=1)
+
+
+def test_a_fault_whose_time_is_damaged_has_no_place_in_the_run_but_rules_out_the_bound():
+    result = simulated(
+        "a", workload(1), 1, speeds=[1], about={"faults": [{"what": "pause", "after": "soon"}]}
+    )
+    assert (result.facts.faults, result.bound, result.bound_ratio) == ([], 1, None)
+
+
+def test_conditions_are_read_back_unchanged_from_json():
+    conditions = Conditions(
+        compared=True,
+        strategy={"prefetch": 1},
+        queue_arguments={"jobs": {"x-max-length": 2}},
+        speeds={"Ada": 0.5},
+        scaling=Scaling(1.0, (), (Shift("Ada", 2.0),)),
+        caveats=("It set no prefetch.",),
+        scheduled_faults=("crash",),
+        speed_up=4,
+    )
+    assert Conditions.from_about(json.loads(json.dumps(conditions.to_about()))) == conditions
+
+
+COMPARED_KEYS = "title description speed_up latency baseline notes poll_intervals"
+
+
+@pytest.mark.parametrize(
+    ("origin", "keys"),
+    [
+        ({}, "queues"),
+        ({"compared": True}, f"{COMPARED_KEYS} busy in_turn"),
+        ({"compared": True, "simulated": True}, f"{COMPARED_KEYS} simulated focus random_workload"),
+    ],
+)
+def test_an_empty_entry_is_written_only_where_scripts_can_count_on_it(origin, keys):
+    assert Conditions(**origin).to_about().keys() == {"workers", "slots", "seconds_per_dot", *keys.split()}
 
 
 @pytest.mark.parametrize(

@@ -50,7 +50,7 @@ def test_the_record_is_valid_json_and_is_read_back_unchanged():
 
 
 def test_all_times_count_from_the_origin():
-    record = Scaling.from_about(RECORD.to_about(), origin=8)
+    record = RECORD.since(8)
     assert record.began == 2
     assert [reading.time for reading in record.readings] == [3, 5, 7]
     assert record.shifts[:2] == (("Ada", 3, 6, 7, True), ("Ben", 4, inf, inf, False))
