@@ -21,6 +21,6 @@ def name_workload(runs: list[Run], settings: Settings) -> None:
 
 def speeds_and_pace(run: Run, strategy: Strategy, settings: Settings) -> tuple[list[float], float]:
     """Return the initial speed of each worker, and the seconds per dot, or 0 if a command set its own pace."""
-    joined = [1.0 for fault in run.about.get("faults", ()) if fault["what"] == JOIN]
+    joined = [1.0 for fault in run.facts.conditions.faults if fault.what == JOIN]
     pace = 0.0 if settings.worker_kind == "command" else settings.seconds_per_dot
     return strategy.team(settings.speeds) + joined, pace

@@ -87,4 +87,4 @@ def _measured(run: Run, settings: Settings | None) -> Result:
     if settings is not None:
         return measure(run, strategy, workload, *folder_upgrade.speeds_and_pace(run, strategy, settings))
     speeds = strategy.team(list(run.facts.conditions.final_speeds.values()) or [1.0])
-    return measure(run, strategy, workload, speeds, run.about.get("seconds_per_dot", 0.0))
+    return measure(run, strategy, workload, speeds, run.facts.conditions.seconds_per_dot)

@@ -11,6 +11,7 @@ from labkit.results.comparisons.comparison_records import MAX_CLASSES
 from labkit.results.curves.curves import AVERAGE_FINISH, AVERAGE_WAIT, OUT_OF_ORDER, TOTAL_TIME, Quantity
 from labkit.results.one_run.simulated import SimulatedWorkload
 from labkit.results.ranking import focus
+from labkit.results.run_facts.conditions import Conditions
 from labkit.tasks import Task
 
 # The parts of a measure's name, with their words in a column's name and in a sentence
@@ -80,7 +81,7 @@ def _for_groups(plan: ComparisonPlan) -> Quantity | None:
     workload = SimulatedWorkload(plan.tasks, plan.pace)
     results = [
         simulated_result(
-            entry.strategy, entry.layout, speeds, workload, entry.prediction, {"focus": plan.focus}
+            entry.strategy, entry.layout, speeds, workload, entry.prediction, Conditions(focus=plan.focus)
         )
     ]
     if focus.focus_of(results) != plan.focus:

@@ -18,6 +18,7 @@ from labkit.results.comparisons import comparison_records
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.curves.curves import LOAD, TREND, WORK
 from labkit.results.one_run.simulated import Replayed, Seconds, SimulatedWorkload
+from labkit.results.run_facts.conditions import Conditions
 from labkit.results.run_facts.task_measures import nearest_rank
 from labkit.tasks import Task
 from labkit.tasks.schedule import Schedule, jain, slot_speeds
@@ -67,8 +68,8 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
         )
         if not is_poisson:
             speeds = {f"worker-{number}": speed for number, speed in enumerate(team, 1)}
-            about = {"focus": setup.focus, "latency": setup.latency, "notes": notes}
-            results.append(simulated_result(strategy, layout, speeds, workload, replayed, about))
+            conditions = Conditions(focus=setup.focus, latency=setup.latency, notes=tuple(notes))
+            results.append(simulated_result(strategy, layout, speeds, workload, replayed, conditions))
             continue
         slots = [settings["concurrency"] for settings in layout.worker_settings]
         own_speeds = [

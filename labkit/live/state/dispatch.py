@@ -7,7 +7,6 @@ from labkit.experiments.lanes import SEPARATOR
 from labkit.faults import speed_factor
 from labkit.ledger import Ledger
 from labkit.results.one_run.run import Run
-from labkit.results.run_facts.about_values import as_mapping
 from labkit.results.run_facts.scaling import Scaling
 from labkit.tasks import Task
 
@@ -28,22 +27,17 @@ class Dispatch:
     @classmethod
     def of(cls, run: Run) -> Dispatch:
         """Return the settings of a finished run."""
-        arguments = as_mapping(run.about.get("queue_arguments"))
-        single_active = has_single_active_consumer(arguments.values())
         conditions = run.facts.conditions
-        scaling = Scaling.from_about(run.about.get("scaling"))
+        single_active = has_single_active_consumer(conditions.queue_arguments.values())
         # The picture shows one speed for the whole run.
         if any(speed_factor(fault.kind) != 1 for fault in run.facts.faults):
-            return cls(single_active, speed_up=conditions.speed_up, scaling=scaling)
-        return cls(single_active, conditions.final_speeds, conditions.speed_up, scaling)
+            return cls(single_active, speed_up=conditions.speed_up, scaling=conditions.scaling)
+        return cls(single_active, conditions.final_speeds, conditions.speed_up, conditions.scaling)
 
 
-def has_single_active_consumer(queue_arguments: Iterable[object]) -> bool:
+def has_single_active_consumer(queue_arguments: Iterable[Mapping[str, object]]) -> bool:
     """Return True if there are queues, and the arguments of each ask for a single active consumer."""
-    settings = [
-        isinstance(arguments, Mapping) and arguments.get("x-single-active-consumer")
-        for arguments in queue_arguments
-    ]
+    settings = [arguments.get("x-single-active-consumer") for arguments in queue_arguments]
     return bool(settings) and all(settings)
 
 

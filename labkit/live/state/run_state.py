@@ -16,6 +16,7 @@ from labkit.live.state.worker_log import WorkerLog
 from labkit.results.explanation.account import account_of
 from labkit.results.explanation.ending import Account
 from labkit.results.explanation.tally import Sightings
+from labkit.results.run_facts.conditions import Conditions
 from labkit.results.run_facts.facts import RunFacts
 from labkit.results.run_facts.run_history import EXITS
 from labkit.results.run_facts.scaling import Scaling
@@ -228,9 +229,7 @@ class RunState(TaskStates):
 
     def account(self, sightings: Sightings, speed_up: float, facts: RunFacts | None = None) -> Account:
         """Return how the run ended, if it ended with the last event that was read. Pass its facts, if known."""
-        about: dict[str, object] = {"speed_up": speed_up}
-        if self.scaling is not None:
-            about["scaling"] = self.scaling.to_about()
+        about = Conditions(speed_up=speed_up, scaling=self.scaling).to_about()
         if len(self.ledger) == self.event_count:
             account = account_of(facts or RunFacts(self.ledger, about), sightings)
             if len(self.ledger) == self.event_count:

@@ -23,6 +23,7 @@ from labkit.errors import UsageError
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.one_run.simulated import SimulatedWorkload
 from labkit.results.phrases import SIMULATED, capitalized, one_line, quoted
+from labkit.results.run_facts.conditions import Conditions
 from labkit.tasks.reading.reading_error import Interface
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.tools.plan import advice, strategy_tables
@@ -310,10 +311,10 @@ class _Planner:
             return None
         layout, replayed = simulated
         speeds = {f"worker-{number}": speed for number, speed in enumerate(trials.speeds(team), 1)}
-        about = {"focus": focus, "notes": self.assumptions}
+        conditions = Conditions(focus=focus, notes=tuple(self.assumptions))
         return StrategyOption(
             strategy=strategy,
-            result=simulated_result(strategy, layout, speeds, self.workload, replayed, about),
+            result=simulated_result(strategy, layout, speeds, self.workload, replayed, conditions),
             compared=trials.trials[team],
             fewest=trials.fewest,
             trials=tuple(filter(None, map(trials.trial, numbers or [team]))),
