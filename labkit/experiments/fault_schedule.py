@@ -123,25 +123,15 @@ def fault_obstacle(faults: Sequence[Fault]) -> str:
 
 
 def checked_schedule(
-    faults: Any, teams: Sequence[tuple[str, Sequence[str]]], speed_up: float
+    faults: Sequence[Fault], teams: Sequence[tuple[str, Sequence[str]]], speed_up: float
 ) -> tuple[Fault, ...]:
     """Return the faults in the order they happen. "worker-2" also means the second worker if it has another name."""
-    if isinstance(faults, Fault):
-        faults = [faults]
-    given = list(faults) if isinstance(faults, Iterable) else [faults]
-    if not all(isinstance(fault, Fault) for fault in given):
-        raise checks.refused(
-            "faults", faults, 'Pass a list, for example [Fault("crash", "worker-1", after=1)].'
-        )
-    for fault in given:
-        if problem := fault.problem():
-            raise checks.refused("A fault", fault, problem)
-    for fault in given:
+    for fault in faults:
         if isinstance(fault, ScheduledFault):
             if fault.which not in (None, *range(1, len(teams) + 1)):
                 what = f"A fault is scheduled for strategy {fault.which}, which doesn't exist."
                 raise UsageError(what, field="faults")
-        elif never_ends(fault, given):
+        elif never_ends(fault, faults):
             stuck = "pause and never resume" if fault.what == "pause" else "lose its network for good"
             endings = listed([f'"{name}"' for name in ENDED_BY[fault.what]], "or")
             raise UsageError(
@@ -149,7 +139,7 @@ def checked_schedule(
                 do=f"Schedule a later {endings} for {fault.worker}.",
                 field="faults",
             )
-    ordered = sorted(given, key=lambda fault: fault.after)
+    ordered = sorted(faults, key=lambda fault: fault.after)
     for position, (label, names) in enumerate(teams, 1):
         _check_workers([fault for fault in ordered if fault.hits(position)], label, names)
     return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)

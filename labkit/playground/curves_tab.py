@@ -172,10 +172,9 @@ class CurvesTab:
 
     def _study(self, settings: Settings, texts: dict[str, str], job: BackgroundJob[None]) -> Study:
         design = _design(settings, texts)
-        options = {"in_turn": True} if settings.in_turn else {}
         notice = ""
         if design.obstacle is not None:
-            seconds = running.racing_seconds(design, options)
+            seconds = running.racing_seconds(design)
             notice = study.racing_notice(design, seconds)
             if seconds > MAX_RUN_SECONDS:
                 do = f"The limit is {duration(MAX_RUN_SECONDS)}, so use fewer values, seeds or tasks."
@@ -188,10 +187,10 @@ class CurvesTab:
                 self._changed()
 
         if not texts["check"] and design.obstacle is None:
-            return study.run(design, None, options, report)
+            return study.run(design, None, report)
         with Lab("playground", broker=self._broker, progress=False, on_progress=lambda _: None) as lab:
             job.on_cancel(lab.cancel)
-            return study.run(design, lab, options, report)
+            return study.run(design, lab, report)
 
 
 def _design(settings: Settings, texts: dict[str, str]) -> Design:
@@ -213,6 +212,7 @@ def _design(settings: Settings, texts: dict[str, str]) -> Design:
     return design_study(
         settings.strategies,
         settings._compare_tasks(),
+        in_turn=True if settings.in_turn else None,
         vary=f"{texts['vary']}={texts['values']}" if texts["vary"] else None,
         seeds=int(seeds) if seeds else None,
         measure=f"{texts['measure']}:{texts['measured_class']}" if texts["measure"] else None,

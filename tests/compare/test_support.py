@@ -9,11 +9,12 @@ from itertools import accumulate
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from support.compare.plans import plan_for
 
 from labkit import Strategy, tasks
 from labkit.clients import Retries
 from labkit.clients.worker_settings import WorkerSettings, options
-from labkit.compare import Fault, plan_comparison, simulate, study
+from labkit.compare import Fault, simulate, study
 from labkit.compare.racing.own_command import UNSEEN_STARTS, command_words, early_acks, mismatches
 from labkit.compare.racing.worker_kinds import check_plan
 from labkit.compare.strategies import support_table as table
@@ -41,7 +42,7 @@ def custom(per_worker=lambda worker: {}, arguments=None, **settings):
 
 
 def warnings_of(strategy, kind="threads", command="", workload=(1, 2), **arguments):
-    return check_plan(plan_comparison([strategy], workload, **arguments), kind, command)
+    return check_plan(plan_for([strategy], workload, **arguments), kind, command)
 
 
 def test_every_setting_has_a_row_and_every_row_a_setting():
@@ -110,8 +111,7 @@ def test_a_setting_without_effect_gets_one_warning(strategy, name):
 
 def test_the_usual_strategies_get_no_warning():
     assert (
-        check_plan(plan_comparison(["round-robin", "prefetch", "polling", "two-choices"], [1, 2]), "threads")
-        == []
+        check_plan(plan_for(["round-robin", "prefetch", "polling", "two-choices"], [1, 2]), "threads") == []
     )
 
 
@@ -132,7 +132,7 @@ def test_a_label_does_not_deny_a_limit_that_settings_for_sets():
 
 def test_utilization_follows_the_slots_and_speeds_from_settings_for():
     pair = [custom(lambda worker: {"concurrency": 2, "speed": 3}), Strategy(concurrency=2, speeds=(3, 3))]
-    first, second = (plan_comparison([strategy], tasks.poisson(20)).tasks for strategy in pair)
+    first, second = (plan_for([strategy], tasks.poisson(20)).tasks for strategy in pair)
     assert [task.delay for task in first] == [task.delay for task in second]
 
 

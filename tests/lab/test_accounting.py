@@ -8,8 +8,7 @@ from support.waiting import until
 
 from labkit import charts, live, tasks
 from labkit.clients.worker import Worker
-from labkit.compare import Strategy
-from labkit.compare.compare import measure
+from labkit.compare import Strategy, measure
 from labkit.errors import BrokerDownError, WaitTimeoutError
 from labkit.experiments import final_depths
 from labkit.ledger import Kind, Outcome

@@ -15,6 +15,7 @@ import pytest
 from conftest import opened_page
 from support.browser.browsing import READY, RUN, keep_notebooks_as_they_are, menu_item, open_notebook, run_all
 from support.charts.live_frames import Replay
+from support.compare.plans import plan_for
 from support.runner.threads import new_threads
 from support.waiting import until
 
@@ -22,7 +23,7 @@ from labkit import management, tasks
 from labkit.bench import hands_on
 from labkit.commands.compare import playground_command as command
 from labkit.commands.lessons import jupyter_servers
-from labkit.compare import SCENARIOS, Strategy, plan_comparison
+from labkit.compare import SCENARIOS, Strategy
 from labkit.compare.fault_injection.lane_faults import LaneInjector
 from labkit.errors import SavedRunError, UsageError
 from labkit.ledger import Kind
@@ -152,7 +153,7 @@ def test_a_fault_for_one_strategy_is_checked_against_that_strategy_alone():
     strategies = [Strategy(), Strategy(workers=3)]
 
     def plan(which):
-        return plan_comparison(strategies, [1], 2, faults=[ScheduledFault("crash", "worker-3", which=which)])
+        return plan_for(strategies, [1], 2, faults=[ScheduledFault("crash", "worker-3", which=which)])
 
     assert not plan(2).races
     for which in (None, 0, 1, 3):

@@ -403,7 +403,7 @@ def test_every_scenario_s_defaults_give_a_curve(page, name):
     enter(page, "scenario", name)
     design = curves_tab._design(page.form.typed_settings(), page.curves.texts)
     if design.obstacle:
-        assert running.racing_seconds(design, {}) < curves_tab.MAX_RUN_SECONDS
+        assert running.racing_seconds(design) < curves_tab.MAX_RUN_SECONDS
         return
     curves = running.simulate_points(replace(design, seeds=1), lambda *_: None)
     lines = curves.samples[curves.quantity.column][:, :, 0]

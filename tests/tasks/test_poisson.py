@@ -5,9 +5,9 @@ import pickle
 
 import numpy as np
 import pytest
+from support.compare.plans import plan_for
 
 from labkit import Strategy, tasks
-from labkit.compare import plan_comparison
 from labkit.errors import UsageError
 from labkit.tasks.patterns import pattern_of
 
@@ -42,9 +42,7 @@ def test_a_seed_decides_the_tasks_and_their_messages_carry_the_cost():
     ],
 )
 def test_a_comparison_times_the_arrivals_for_its_own_workers(strategy, speeds, pace, capacity):
-    plan = plan_comparison(
-        [strategy], tasks.poisson(10_000, utilization=0.6), speeds=speeds, seconds_per_dot=pace
-    )
+    plan = plan_for([strategy], tasks.poisson(10_000, utilization=0.6), speeds=speeds, seconds_per_dot=pace)
     work = sum(task.cost for task in plan.tasks) * pace
     assert work / sum(task.delay for task in plan.tasks) / capacity == pytest.approx(0.6, rel=0.04)
     assert plan.is_random
@@ -71,4 +69,4 @@ def test_a_workload_that_was_changed_is_never_generated_again():
     assert pattern_of(pickle.loads(pickle.dumps(workload))).options["seed"] == 2
     workload[0] = tasks.dots(50)
     assert pattern_of(workload) is None
-    assert not plan_comparison(None, workload).is_random
+    assert not plan_for(None, workload).is_random

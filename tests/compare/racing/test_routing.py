@@ -3,9 +3,10 @@
 from collections import Counter
 
 import pytest
+from support.compare.plans import plan_for
 
 from labkit import Strategy, tasks
-from labkit.compare import Fault, Result, plan_comparison, simulate
+from labkit.compare import Fault, Result, simulate
 from labkit.errors import LabError, UsageError
 from labkit.results.one_run.run import Run
 
@@ -101,5 +102,5 @@ def test_a_choice_that_fails_only_during_the_race_is_reported(lab):
 def test_a_speed_up_is_refused_if_the_loads_cannot_follow_it():
     for strategy in ("shortest-queue,loads=api", "shortest-queue,refresh=0.02"):
         with pytest.raises(UsageError, match="speed-up"):
-            plan_comparison([strategy], [10, 10], speed_up=10)
-    assert plan_comparison(["shortest-queue,refresh=1"], [10, 10], speed_up=10).max_speed_up == 200
+            plan_for([strategy], [10, 10], speed_up=10)
+    assert plan_for(["shortest-queue,refresh=1"], [10, 10], speed_up=10).max_speed_up == 200

@@ -13,11 +13,12 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from support.compare.plans import plan_for
 from support.runner import undecided
 from support.waiting import FOREVER, until
 
 from labkit import Strategy, tasks
-from labkit.compare import STRATEGIES, Fault, plan_comparison, simulate
+from labkit.compare import STRATEGIES, Fault, simulate
 from labkit.compare.racing.worker_kinds import check_plan
 from labkit.compare.strategies.scaling import scaler
 from labkit.compare.strategies.scaling.rule import ScalingRule
@@ -119,7 +120,7 @@ def test_every_setting_can_be_typed_and_survives_saving():
 )
 def test_an_invalid_or_contradictory_setting_is_refused_by_name(settings, name):
     with pytest.raises(UsageError) as refusal:
-        plan_comparison([f"autoscale,{settings}"], [1, 2])
+        plan_for([f"autoscale,{settings}"], [1, 2])
     assert name in refusal.value.what
 
 
@@ -142,12 +143,12 @@ class Doomed(Autoscale):
     ("function", "strategy", "arguments", "reason"),
     [
         (simulate, "autoscale", {}, "autoscaling"),
-        (plan_comparison, "autoscale", {"speed_up": 2}, "autoscaling"),
-        (plan_comparison, "autoscale", {"faults": [Fault("join")]}, "'join'"),
-        (plan_comparison, "autoscale", {"faults": [Fault("crash", "worker-7")]}, "worker-7"),
-        (plan_comparison, PerCustomer(), {}, "one queue"),
-        (plan_comparison, SingleActive(), {}, "single active consumer"),
-        (plan_comparison, Doomed(), {}, "crash_in=1"),
+        (plan_for, "autoscale", {"speed_up": 2}, "autoscaling"),
+        (plan_for, "autoscale", {"faults": [Fault("join")]}, "'join'"),
+        (plan_for, "autoscale", {"faults": [Fault("crash", "worker-7")]}, "worker-7"),
+        (plan_for, PerCustomer(), {}, "one queue"),
+        (plan_for, SingleActive(), {}, "single active consumer"),
+        (plan_for, Doomed(), {}, "crash_in=1"),
     ],
 )
 def test_a_combination_that_cannot_work_is_refused_by_name(function, strategy, arguments, reason):
@@ -170,26 +171,26 @@ def test_a_program_can_still_simulate_all_strategies():
     ],
 )
 def test_the_user_is_told_about_a_setting_without_effect(strategy, arguments, name):
-    plan = plan_comparison([strategy], [1, 2], **arguments)
+    plan = plan_for([strategy], [1, 2], **arguments)
     assert name in " ".join([*plan.notes, *check_plan(plan, "threads")])
-    usual = plan_comparison(["autoscale"], [1, 2])
+    usual = plan_for(["autoscale"], [1, 2])
     assert not usual.notes and not check_plan(usual, "threads")
 
 
 def test_the_estimate_counts_only_the_workers_that_are_likely_to_get_tasks():
     strategies = ["autoscale", "autoscale,target=6", "autoscale,prefetch=none"]
-    plan = plan_comparison(strategies, [10] * 12, seconds_per_dot=1)
+    plan = plan_for(strategies, [10] * 12, seconds_per_dot=1)
     assert [round(entry.seconds) for entry in plan.entries] == [20, 60, 120]
 
 
 def test_the_scenario_describes_its_scalers_only_while_they_are_the_ones_that_race():
-    assert "0.5 s" in plan_comparison(scenario="autoscale").description
+    assert "0.5 s" in plan_for(scenario="autoscale").description
     for strategy in ("autoscale", "prefetch"):
-        assert "0.5 s" not in plan_comparison([strategy], scenario="autoscale").description
+        assert "0.5 s" not in plan_for([strategy], scenario="autoscale").description
 
 
 def test_the_description_claims_no_team_size_that_a_scaler_ignores():
-    assert "2 workers" not in plan_comparison(["autoscale", "prefetch,workers=3"], [1, 2]).description
+    assert "2 workers" not in plan_for(["autoscale", "prefetch,workers=3"], [1, 2]).description
 
 
 # --- races -----------------------------------------------------------------------------------

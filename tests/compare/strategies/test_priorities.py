@@ -3,9 +3,10 @@
 import re
 
 import pytest
+from support.compare.plans import plan_for
 
 from labkit import tasks
-from labkit.compare import Strategy, plan_comparison
+from labkit.compare import Strategy
 from labkit.compare.strategies.catalog import PriorityQueue
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.errors import UsageError
@@ -37,7 +38,7 @@ QUORUM = Ranked(queue_type="quorum")
 
 def layout_of(strategy, priorities, broker):
     workload = [tasks.timed(1, priority=priority) for priority in priorities]
-    return plan_comparison([strategy], workload, broker=broker).entries[0].layout
+    return plan_for([strategy], workload, broker=broker).entries[0].layout
 
 
 @pytest.mark.parametrize(
