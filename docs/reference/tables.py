@@ -5,7 +5,7 @@ A page marks such a table with ``<!-- table: NAME -->`` and ``<!-- end of table 
 
 import inspect
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any
@@ -13,7 +13,8 @@ from typing import Any
 from labkit import Strategy
 from labkit.alerts import RULES
 from labkit.clients.connection_classes import _REPLACEMENTS
-from labkit.clients.worker_settings import WorkerSettings
+from labkit.clients.declaration import Support
+from labkit.clients.worker_settings import TeamSettings, WorkerSettings
 from labkit.compare.strategies import support_table
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.strategy import named_strategies
@@ -29,17 +30,7 @@ MARKED_TABLE = re.compile(
     r"^(?P<start><!-- table: (?P<name>\S+) -->)$.*?(?P<end><!-- end of table -->)", re.DOTALL | re.MULTILINE
 )
 ATTRIBUTE = re.compile(r"^ {4}(\w+): (.+(?:\n {8}.+)*)", re.MULTILINE)
-# For the rows of the support table whose key isn't a setting's name, or doesn't say whose setting it is
-SUPPORT_LABELS = {
-    support_table.SEVERAL_QUEUES: support_table.SETTINGS[support_table.SEVERAL_QUEUES].noun,
-    "interval": "`interval` (of `polling`)",
-}
-# The rows that autoscaling.md covers. Plain "interval" is the row of polling's setting.
-AUTOSCALE_ROWS = {
-    support_table.AUTOSCALE,
-    "autoscale.interval",
-    *(set(Autoscale.controls) - {*Strategy.controls, "interval"}),
-}
+WORKER_ONLY = [setting for setting in fields(WorkerSettings) if setting not in fields(TeamSettings)]
 
 
 def markdown(docstring: str) -> str:
@@ -53,18 +44,23 @@ def attributes(cls: type) -> dict[str, str]:
     return {name: markdown(meaning) for name, meaning in ATTRIBUTE.findall(section)}
 
 
+def meaning_of(setting: Field[Any]) -> str:
+    """Return a setting's explanation as Markdown, without its default."""
+    meaning = re.sub(r" \(default: .+\)", "", setting.metadata["explanation"])
+    return meaning[0].upper() + re.sub(r"(?<!\w)'([\w-]+)'", r"`\1`", meaning[1:])
+
+
 def setting_row(setting: Field[Any]) -> list[str]:
     """Return a setting's name, default, other values and meaning, as they're written on the command line."""
     default = setting.default
     if isinstance(default, bool):
         default = "yes" if default else "no"
     choices = [f"`{choice}`" for choice in setting.metadata["choices"] if choice != default]
-    meaning = re.sub(r" \(default: .+\)", "", setting.metadata["explanation"])
     return [
         f"`{setting.name}`",
         "Not set" if default in (None, "", ()) else f"`{default}`",
         ", ".join(choices) or f"`{setting.metadata['example']}`",
-        meaning[0].upper() + re.sub(r"(?<!\w)'([\w-]+)'", r"`\1`", meaning[1:]),
+        meaning_of(setting),
     ]
 
 
@@ -73,24 +69,49 @@ def strategy_settings() -> Rows:
     return [["Setting", "Default", "Example", "Meaning"], *map(setting_row, fields(Strategy))]
 
 
-def special_settings() -> Rows:
-    """Return the settings that only one built-in strategy has, except for those in autoscaling.md."""
-    rows = [["Strategy", "Setting", "Default", "Example", "Meaning"]]
+def own_settings() -> Iterator[tuple[str, Field[Any]]]:
+    """Yield each setting that only one built-in strategy has, after its name, except for those in autoscaling.md."""
     for name, strategy in named_strategies().items():
         if type(strategy).__module__.startswith("labkit.compare.") and not isinstance(strategy, Autoscale):
-            own = [setting for setting in fields(strategy) if setting not in fields(Strategy)]
-            rows += [[f"`{name}`", *setting_row(setting)] for setting in own]
-    return rows
+            yield from ((name, setting) for setting in fields(strategy) if setting not in fields(Strategy))
+
+
+def special_settings() -> Rows:
+    """Return the settings that only one built-in strategy has."""
+    rows = [[f"`{name}`", *setting_row(setting)] for name, setting in own_settings()]
+    return [["Strategy", "Setting", "Default", "Example", "Meaning"], *rows]
+
+
+def worker_settings() -> Rows:
+    """Return the settings that a worker has, but a strategy doesn't."""
+    return [["Keyword", "Meaning"], *([f"`{setting.name}`", meaning_of(setting)] for setting in WORKER_ONLY)]
+
+
+def support_rows() -> Iterator[tuple[str, Support]]:
+    """Yield the label of everything that a strategy can use, and where it takes effect."""
+
+    def rows_of(settings: Iterable[Field[Any]]) -> Iterator[tuple[str, Support]]:
+        for setting in settings:
+            # Autoscale has an interval too.
+            owner = " (of `polling`)" if setting.name == "interval" else ""
+            yield f"`{setting.name}`{owner}", setting.metadata["support"]
+            for value, row in setting.metadata["support_of"].items():
+                yield f"`{setting.name}={value}`", row
+
+    yield from rows_of(fields(Strategy))
+    yield support_table.SEVERAL_QUEUES.noun, support_table.SEVERAL_QUEUES
+    yield from rows_of(setting for _, setting in own_settings())
+    yield "`latency`", support_table.LATENCY
+    yield from rows_of(WORKER_ONLY)
+    for name, row in support_table.QUEUE_ARGUMENTS.items():
+        yield f"`{name}`", row
 
 
 def support() -> Rows:
     """Return what each way of running does with the settings, with those that are treated alike in one row."""
     groups: dict[tuple[str, ...], list[str]] = {}
-    for name, row in (support_table.SETTINGS | support_table.QUEUE_ARGUMENTS).items():
-        if name in AUTOSCALE_ROWS:
-            continue
+    for label, row in support_rows():
         treatments = (row.processes, row.command, row.model, row.speed_up, row.code)
-        label = SUPPORT_LABELS.get(name, f"`{name}`")
         if row.queue_type:
             label += f" ({row.queue_type} only)"
         if row.since:
@@ -156,7 +177,7 @@ TABLES: dict[str, Callable[[], Rows]] = {
     "special-settings": special_settings,
     "support": support,
     "workloads": workloads,
-    "worker-settings": lambda: attribute_rows("Keyword", WorkerSettings),
+    "worker-settings": worker_settings,
     "counts": lambda: attribute_rows("Count", Counts),
     "result": result_attributes,
     "pika-calls": pika_calls,

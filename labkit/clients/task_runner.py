@@ -48,6 +48,7 @@ class TaskRunner:
 
     Attributes:
         waiting: The messages that have been delivered but not yet started, oldest first.
+        settings: The worker's current settings.
         lock: Makes a step and its record atomic, so that both come before a crash or a pause, or not at all.
     """
 
@@ -64,13 +65,12 @@ class TaskRunner:
     ) -> None:
         self.waiting: deque[ReceivedMessage] = deque()
         self.slots = Slots(settings.concurrency)
-        self.speed = settings.speed
+        self.settings = settings
         self.paused = False
         self.crashed = False
         self.lock = threading.Lock()
         self._link = link
         self._session = session
-        self._settings = settings
         self._on_result = on_result
         self._on_done = on_done
         self._on_failure = on_failure
@@ -98,7 +98,7 @@ class TaskRunner:
             or self.waiting
             or self.paused
             or self.crashed
-            or number == self._settings.crash_in
+            or number == self.settings.crash_in
         ):
             return False
         self._tasks_started = number
@@ -109,7 +109,7 @@ class TaskRunner:
         if self._crashes_in(slot, "middle"):
             seconds /= 2
         if seconds:
-            self._set_timer(seconds, self.speed, slot, call)
+            self._set_timer(seconds, self.settings.speed, slot, call)
         else:
             self._time_is_up(slot, call)
 
@@ -184,7 +184,7 @@ class TaskRunner:
             self._on_done(slot)
 
     def _crashes_in(self, slot: Slot, when: CrashWhen) -> bool:
-        return slot.number == self._settings.crash_in and self._settings.crash_when == when
+        return slot.number == self.settings.crash_in and self.settings.crash_when == when
 
     # --- all tasks ---------------------------------------------------------------------------
 
@@ -202,7 +202,7 @@ class TaskRunner:
 
     def apply_speed(self) -> None:
         """Adjust the running timers after a pause or a change of speed."""
-        self.slots.run_at(0.0 if self.paused else self.speed)
+        self.slots.run_at(0.0 if self.paused else self.settings.speed)
 
     def crash(self, *, interrupt_handlers: bool, note: str | None = None) -> bool:
         """Record a crash, and nothing after it. Return False if it has to wait for a running handler."""

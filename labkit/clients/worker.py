@@ -6,6 +6,7 @@ and runs their handlers. https://www.rabbitmq.com/docs/consumers
 """
 
 import functools
+import operator
 import threading
 import warnings
 from collections.abc import Callable, Mapping, Sequence
@@ -20,6 +21,7 @@ from pika.spec import BasicProperties
 from labkit.base import checks
 from labkit.base.waiting import becomes_true
 from labkit.base.words import as_text
+from labkit.clients.declaration import declared
 from labkit.clients.intake import (
     Arrival,
     Intake,
@@ -32,39 +34,28 @@ from labkit.clients.intake import (
 )
 from labkit.clients.link import SEND_POLL_INTERVAL, Callback, Link, unexpected_failure, wait_for_exit
 from labkit.clients.messages import ReceivedMessage, death_history
+from labkit.clients.recorded_setup import setup_of
 from labkit.clients.redeliveries import LateResults, MessageNames
 from labkit.clients.republisher import Republisher, Step
-from labkit.clients.retries import Retries, check_retries
+from labkit.clients.retries import check_retries
 from labkit.clients.slots import Slot
 from labkit.clients.task_runner import COUNT_DOTS, HandlerCall, TaskRunner, awaited
 from labkit.clients.worker_listener import VERDICTS, Listener, OnEvent
-from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError, WorkerSettings
+from labkit.clients.worker_settings import Ack, AckWhen, OnError, WorkerSettings, takes_settings
 from labkit.errors import LabError, TaskError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.notices import NoticeKind
 from labkit.ledger.roster import free_names
-from labkit.ledger.worker_setup import Change, WorkerSetup, setup_of
+from labkit.ledger.worker_setup import Change, WorkerSetup
 from labkit.tasks import TEXT
-from labkit.tasks.handlers import HANDLERS, Handler, parse
+from labkit.tasks.handlers import Handler, parse
 
 HANDLER_GRACE = 0.04  # seconds that a crash waits for a running handler
 LAST_ACKS_TIMEOUT = 1.0  # seconds in which a crashing worker's acknowledgements have to be sent
 ACKNOWLEDGED = int(Kind.ACKNOWLEDGED)  # recorded for every task, and an Enum's attributes are slow
 # The answer for the message of a failed task, by the setting ``on_error``.
 ANSWERS = {"acknowledge": Kind.ACKNOWLEDGED, "requeue": Kind.REQUEUED, "reject": Kind.REJECTED}
-SETTINGS = frozenset(field.name for field in fields(WorkerSettings))
-# The settings that a worker looks up whenever it needs them. It applies the others when it's created or subscribes.
-ADJUSTABLE = (
-    "ack",
-    "ack_when",
-    "handlers",
-    "on_error",
-    "own_thread",
-    "reconnect",
-    "seconds_per_dot",
-    "speed",
-)
 
 
 class State(StrEnum):
@@ -79,14 +70,16 @@ class State(StrEnum):
     STOPPED = "stopped"
 
 
-@checks.known_settings()
+@checks.known_settings(WorkerSettings)
 class Worker(threading.Thread):
     """A consumer that processes tasks in its own thread, and records what it does in a ledger.
 
     It processes one task at a time, or up to ``concurrency`` tasks if it has a pool.
 
     You normally get workers from ``Lab.workers``. If you create one yourself, call ``start`` to run it. The arguments
-    that aren't listed here are described under ``WorkerSettings``.
+    that aren't listed here are described under ``Lab.workers``.
+
+    Each setting is also an attribute. You can change some of them, such as ``speed``, while the worker is running.
 
     Args:
         parameters: Where to connect.
@@ -97,6 +90,7 @@ class Worker(threading.Thread):
         ledger: Where to record what the worker does. By default, the worker gets a new ledger.
         listener: A ``Listener`` to notify, in the worker's thread, as tasks start, finish and fail.
         on_event: A function to call instead of a listener, with the name of each event and its details.
+        settings: All settings as one value. Any that you pass separately take precedence.
 
     Attributes:
         error: Why the worker isn't connected or has given up, or None if all is well.
@@ -106,6 +100,20 @@ class Worker(threading.Thread):
         UsageError: A setting is invalid or misspelled.
     """
 
+    # For type checkers. The properties are created below the class.
+    ack: Ack
+    ack_when: AckWhen
+    concurrency: int
+    handlers: Mapping[str, Handler]
+    on_error: OnError
+    own_thread: bool
+    prefetch: int | None
+    priority: int | None
+    reconnect: bool
+    seconds_per_dot: float
+    speed: float
+
+    @takes_settings
     def __init__(
         self,
         parameters: pika.connection.Parameters,
@@ -115,49 +123,19 @@ class Worker(threading.Thread):
         ledger: Ledger | None = None,
         listener: Listener | None = None,
         on_event: Callable[[str, object], None] | None = None,
-        prefetch: int | None = None,
-        ack: Ack = "manual",
-        ack_when: AckWhen = "after",
-        on_error: OnError = "reject",
-        own_thread: bool = False,
-        reconnect: bool = True,
-        concurrency: int = 1,
-        speed: float = 1.0,
-        priority: int | None = None,
-        queue_settings: Mapping[str, Mapping[str, Any]] = NO_QUEUE_SETTINGS,
-        seconds_per_dot: float = 0.1,
-        handlers: Mapping[str, Handler] = HANDLERS,
-        retries: Retries | None = None,
-        dead_letters: bool = False,
-        dead_letter_queue: str | None = None,
-        poll_interval: float | None = None,
-        crash_in: int | None = None,
-        crash_when: CrashWhen = "middle",
+        settings: WorkerSettings | None = None,
+        **changes: Any,
     ) -> None:
         if on_event is not None:
             listener = OnEvent(on_event)
         if listener is not None and not isinstance(listener, Listener):
             raise checks.refused("listener", listener, "Use a labkit.clients.worker_listener.Listener.")
-        settings = WorkerSettings(
-            prefetch=prefetch,
-            ack=ack,
-            ack_when=ack_when,
-            on_error=on_error,
-            own_thread=own_thread,
-            reconnect=reconnect,
-            concurrency=concurrency,
-            speed=speed,
-            priority=priority,
-            queue_settings=queue_settings,
-            seconds_per_dot=seconds_per_dot,
-            handlers=handlers,
-            retries=retries,
-            dead_letters=dead_letters,
-            dead_letter_queue=dead_letter_queue,
-            poll_interval=poll_interval,
-            crash_in=crash_in,
-            crash_when=crash_when,
-        )
+        if settings is None:
+            settings = WorkerSettings(**changes)
+        elif not isinstance(settings, WorkerSettings):
+            raise checks.refused("settings", settings, "Use a labkit.clients.WorkerSettings.")
+        elif changes:
+            settings = replace(settings, **changes)
         super().__init__(name=checks.text("name", name), daemon=True)
         self.queues = queue_names(queue)
         self.queue = self.queues[0]
@@ -168,17 +146,8 @@ class Worker(threading.Thread):
         if ledger is not None and not isinstance(ledger, Ledger):
             raise checks.refused("ledger", ledger, "Use a labkit.ledger.Ledger, or leave it out.")
         self.ledger = ledger if ledger is not None else Ledger()
-        self.ack = settings.ack
-        self.ack_when = settings.ack_when
-        self.prefetch = settings.prefetch
-        self.priority = settings.priority
-        self.concurrency = settings.concurrency
-        self.on_error = settings.on_error
-        self.own_thread = settings.own_thread
-        self.reconnect = settings.reconnect
-        self.seconds_per_dot = settings.seconds_per_dot
-        self.handlers = settings.handlers
-        self.polls = settings.poll_interval is not None
+        self.settings = settings
+        self.polls = settings.polls
         self.consumer_tags = () if self.polls else consumer_tags(name, len(self.queues))
         self.subscribed = threading.Event()  # set once it has subscribed to all queues, or is polling
         self.error: LabError | None = None
@@ -213,11 +182,9 @@ class Worker(threading.Thread):
         self._stopping = False
         self._stopped = False
         self._forgotten_acks = 0  # on this connection
-        # Last, because assigning a setting counts as a change from here on.
-        self.settings = settings
 
     def _setup(self) -> WorkerSetup:
-        return setup_of(self.name, "thread", self.queues, vars(self.settings))
+        return setup_of(self.name, "thread", self.queues, self.settings)
 
     # --- 1. connect --------------------------------------------------------------------------
 
@@ -260,7 +227,7 @@ class Worker(threading.Thread):
             self._start_intake(channel)
 
     def _start_intake(self, channel: Channel) -> None:
-        consumers = [self.settings.consumer(queue) for queue in self.queues]
+        consumers = [self.settings.on_queue(queue) for queue in self.queues]
         limits = [0 if self.polls else consumer.prefetch or 0 for consumer in consumers]
         with self._runner.lock:
             if self._runner.crashed or not channel.is_open:
@@ -298,7 +265,8 @@ class Worker(threading.Thread):
     def _consume(self, channel: Channel, on_subscribed: Callable[[Any], None]) -> None:
         channel_prefetch = None
         for consumer_tag, queue in zip(self.consumer_tags, self.queues, strict=True):
-            prefetch, priority = self.settings.consumer(queue)
+            consumer = self.settings.on_queue(queue)
+            prefetch, priority = consumer.prefetch, consumer.priority
             # A consumer keeps the limit that was set when it subscribed.
             if prefetch != channel_prefetch:
                 channel.basic_qos(prefetch_count=prefetch or 0)
@@ -385,7 +353,7 @@ class Worker(threading.Thread):
     # --- 4. acknowledge ----------------------------------------------------------------------
 
     def _on_done(self, slot: Slot) -> None:
-        if self.ack == "manual" and self.ack_when == "after":
+        if self.settings.holds_tasks:
             self._answer(ACKNOWLEDGED, slot.delivery)
             self._late_results.note(slot.delivery, None, self._link.close_reason)
         self._free_slot(slot)
@@ -437,7 +405,7 @@ class Worker(threading.Thread):
     def _on_failure(self, slot: Slot, error: BaseException) -> None:
         """Do with a failed task's message what ``retries`` or ``on_error`` says."""
         message = slot.delivery
-        owes_answer = self.ack == "manual" and self.ack_when == "after"
+        owes_answer = self.settings.holds_tasks
         if owes_answer:
             self._late_results.note(message, error, self._link.close_reason)
         can_answer = owes_answer and not self._link.is_closed and self._link.close_reason is None
@@ -593,15 +561,12 @@ class Worker(threading.Thread):
 
     # --- controls, for any thread ------------------------------------------------------------
 
-    def __setattr__(self, name: str, value: Any) -> None:
+    def _change(self, value: Any, name: str) -> None:
         """Check and record a new value for a setting, or warn that it can't take effect."""
-        if name not in SETTINGS or not hasattr(self, "settings"):
-            super().__setattr__(name, value)
-            return
         current = getattr(self.settings, name)
         # RabbitMQ takes auto_ack from the subscription.
         needs_subscription = name == "ack" and self.ident is not None and "automatic" in (current, value)
-        if name not in ADJUSTABLE or needs_subscription:
+        if not declared(WorkerSettings, name)["adjustable"] or needs_subscription:
             if value != current:
                 what = f"{self.name} keeps {name}={current!r}, because an existing worker can't change that setting."
                 warnings.warn(
@@ -609,21 +574,13 @@ class Worker(threading.Thread):
                 )
             return
         self.settings = replace(self.settings, **{name: value})
-        super().__setattr__(name, getattr(self.settings, name))
+        self._runner.settings = self.settings
+        if name == "speed":
+            self._link.call_in_loop(self._apply_controls)
         self._only_dots = self._listener is None and self.handlers.get("dots") is COUNT_DOTS
         if self.is_alive() and not self.has_ended:
-            change = Change(self.ledger.now(), name, getattr(self._setup(), name))
+            change = Change(self.ledger.now(), name, self._setup().history(name)[0])
             self.ledger.routing.roster.record_change(self.name, change)
-
-    @property
-    def speed(self) -> float:
-        """How fast the worker is. At 2.0, a task takes half the time. You can change this while it is running."""
-        return self._runner.speed
-
-    @speed.setter
-    def speed(self, speed: float) -> None:
-        self._runner.speed = speed
-        self._link.call_in_loop(self._apply_controls)
 
     def pause(self) -> None:
         """Pause the worker. It stays connected, answers heartbeats and keeps receiving deliveries.
@@ -742,3 +699,9 @@ class Worker(threading.Thread):
         status = "buffered connections consuming current error in_progress paused state unacknowledged"
         setup = "ack ledger name prefetch queue queues settings"
         return f"{controls} {status} {setup}".split()
+
+
+for _setting in fields(WorkerSettings):
+    _getter = operator.attrgetter(f"settings.{_setting.name}")
+    _setter = functools.partial(Worker._change, name=_setting.name)
+    setattr(Worker, _setting.name, property(_getter, _setter, doc=_setting.metadata["explanation"]))

@@ -2,23 +2,24 @@
 
 import contextlib
 import copy
+import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain, groupby
 from random import Random
-from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import brief, some
 from labkit.clients.retries import check_retries
-from labkit.clients.worker_settings import WorkerSettings
+from labkit.clients.worker_settings import DEFAULTS
 from labkit.compare.strategies.layout import (
     MAX_QUEUE_NAME,
     MAX_QUEUES,
     MAX_SIMULATED_QUEUES,
     BrokerFeatures,
     Layout,
+    PlannedSettings,
     Role,
 )
 from labkit.compare.strategies.parameters import LIMITS_PREFETCH
@@ -83,16 +84,19 @@ def with_new_worker(
                 queues[name] = strategy.queue_arguments(name)
         subscription = tuple(name for name in strategy.subscription(worker, list(queues)) if name in queues)
     # A user's strategy needs no settings for a new worker that it gives no queue.
-    settings = team_settings(strategy, speeds, first=worker) if subscription else (strategy.team_settings(),)
+    if subscription:
+        (settings,) = team_settings(strategy, speeds, first=worker)
+    else:
+        settings = PlannedSettings(**strategy.team_settings())
     return replace(
         layout,
         queues=queues,
         subscriptions=(*layout.subscriptions, subscription),
-        worker_settings=(*layout.worker_settings, *settings),
+        worker_settings=(*layout.worker_settings, settings),
     )
 
 
-def team_settings(strategy: Strategy, speeds: Sequence[float], first: int = 0) -> tuple[dict[str, Any], ...]:
+def team_settings(strategy: Strategy, speeds: Sequence[float], first: int = 0) -> tuple[PlannedSettings, ...]:
     """Return the settings that each worker ends up with, from the ``first`` one on. UsageError if any is invalid."""
     shared = strategy.team_settings()
     source = f"The result of {type(strategy).__name__}.settings_for()"
@@ -104,12 +108,14 @@ def team_settings(strategy: Strategy, speeds: Sequence[float], first: int = 0) -
     team = []
     for settings, alike in groupby(given):
         try:
-            checked = WorkerSettings(**settings)
+            checks.setting_names("WorkerSettings", settings, vars(DEFAULTS))
+            checked = PlannedSettings(
+                **settings, has_own_speed="speed" in settings, has_own_pace="seconds_per_dot" in settings
+            )
         except UsageError as error:
             reason = f"gives a worker settings that it can't use. {error.what.removesuffix('.')}"
             raise strategy.impossible(reason, do=error.do) from error
-        in_force = {name: getattr(checked, name) for name in settings}
-        team += [in_force for _ in alike]
+        team += [checked for _ in alike]
     return tuple(team)
 
 
@@ -122,7 +128,7 @@ def with_true_label(strategy: Strategy, team: Sequence[float]) -> Strategy:
     except UsageError:
         return strategy  # ``checked_layout`` raises this again, if it's given the same team
     for settings in workers:
-        if any(own.get("prefetch") for own in (settings, *settings.get("queue_settings", {}).values())):
+        if settings.prefetch or any(own.get("prefetch") for own in settings.queue_settings.values()):
             relabeled = copy.copy(strategy)
             vars(relabeled)[LIMITS_PREFETCH] = True
             return relabeled
@@ -204,26 +210,19 @@ def _check_queues(strategy: Strategy, layout: Layout, max_queues: int) -> None:
 def _unused_slots(strategy: Strategy, role: Role) -> list[str]:
     """Return a sentence if the prefetch limit lets these workers hold fewer tasks than they have slots."""
     settings = role.settings
-    own_settings = settings.get("queue_settings") or {}
-    counts_running_tasks = (settings["ack"], settings["ack_when"]) == ("manual", "after")
-    if settings["concurrency"] == 1 or not counts_running_tasks or not role.queues:
-        return []
-    consumers = [{**settings, **own_settings.get(queue, {})} for queue in role.queues]
-    if any(consumer["prefetch"] is None for consumer in consumers):
-        return []
-    held = sum(consumer["prefetch"] for consumer in consumers)
-    if held >= settings["concurrency"]:
+    held = sum(settings.on_queue(queue).prefetch or math.inf for queue in role.queues)
+    if not role.queues or not settings.holds_tasks or held >= settings.concurrency:
         return []
     return [
         f"With {quoted(strategy.label)}, the prefetch limit lets a worker use only {held:,} of its"
-        f" {settings['concurrency']:,} slots."
+        f" {settings.concurrency:,} slots."
     ]
 
 
 def _check_queue_names(strategy: Strategy, layout: Layout, role: Role) -> None:
     """Raise UsageError if these workers' settings refer to a queue that the strategy doesn't have."""
-    references = [("queue_settings", queue) for queue in role.settings.get("queue_settings", ())]
-    if (retries := role.settings.get("retries")) is not None:
+    references = [("queue_settings", queue) for queue in role.settings.queue_settings]
+    if (retries := role.settings.retries) is not None:
         check_retries(retries, f"A worker of {strategy.label!r}", role.queues)
         references.append(("retries", retries.queue))
     for setting, queue in references:

@@ -14,11 +14,13 @@ from labkit.base.log import ignoring
 from labkit.base.notebook import in_notebook
 from labkit.base.waiting import POLL_INTERVAL
 from labkit.base.words import plural
+from labkit.base.worker_names import worker_names
 from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.intake import queue_names
 from labkit.clients.producer import Producer, Route
 from labkit.clients.retries import Retries
 from labkit.clients.worker import State, Worker
+from labkit.clients.worker_settings import WorkerSettings
 from labkit.errors import (
     BrokenProgramError,
     BrokerError,
@@ -45,6 +47,7 @@ from labkit.programs.suspicions import show_warning
 from labkit.tasks import Task
 lazy from labkit.tap import TapParameters, TcpProxy
 
+WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 STOP_TIMEOUT = 1.0  # seconds in which workers may finish their task when the experiment ends
 
 
@@ -159,36 +162,40 @@ class Experiment:
     def add_workers(
         self,
         queue: str | Sequence[str],
-        roles: Sequence[Mapping[str, Any]],
-        settings: Mapping[str, Any],
+        team: Sequence[WorkerSettings],
         *,
-        latency: float,
+        names: Sequence[str] | None,
         loads: bool,
-        timeout: float,
-        parameters: pika.ConnectionParameters | None,
+        latency: float = 0.0,
+        timeout: float = WORKERS_TIMEOUT,
+        parameters: pika.ConnectionParameters | None = None,
+        ledger: Ledger | None = None,
+        **observers: Any,
     ) -> list[Worker]:
-        """Start a worker for each of the ``roles`` and return them when the broker shows them as consumers."""
+        """Start a worker with each of the ``team``'s settings, and return them when the broker shows them as consumers.
+
+        Those settings may differ only in speed and priority. ``observers`` are a ``listener`` or an ``on_event``.
+        """
+        if names is None:
+            names = [f"worker-{len(self.workers) + number}" for number in range(1, len(team) + 1)]
+        names = worker_names(len(team), names, self.programs.used_names)
         queues = queue_names(queue) if isinstance(queue, list | tuple) else (valid_queue_name(queue),)
         checks.seconds("timeout", timeout)
         checks.seconds("latency", latency)
-        polled_queue = "" if settings.get("poll_interval") is None else queues[0]
+        polled_queue = queues[0] if team[0].polls else ""
+        ledger = self.ledger if ledger is None else ledger
         started = []
         with self._adding_clients(), self._session.reuse_connections():
-            for name in (*queues, *_queues_for_failures(settings)):
+            for name in (*queues, *_queues_for_failures(team[0])):
                 self._session.ownership.check_queue(self._vhost_of(parameters), name)
             for name in queues:
                 self.use(name)
             if loads:
                 self._prepare_sampler()
-            wanted = []
-            for number, role in enumerate(roles, len(self.workers) + 1):
-                wanted.append(role["name"] or f"worker-{number}")
-            for name, role in zip(self.programs.claim_names(wanted), roles, strict=True):
-                own = {**settings, **role, "name": name}
-                if own.get("ledger") is None:
-                    own["ledger"] = self.ledger
+            for name, settings in zip(self.programs.claim_names(names), team, strict=True):
                 route = self._parameters(name, latency, polled_queue, parameters)
-                started.append(Worker(route, queues, **own))
+                worker = Worker(route, queues, name=name, ledger=ledger, settings=settings, **observers)
+                started.append(worker)
             if self.supervisor is not None and self.supervisor.may_add_workers():
                 # It waits for them itself, so that a worker doesn't hold up those that are due at the same time.
                 self.workers.extend(started)
@@ -278,7 +285,7 @@ class Experiment:
         self,
         count: int,
         queue: str,
-        settings: Mapping[str, Any],
+        settings: WorkerSettings,
         *,
         names: Sequence[str] | None,
         loads: bool,
@@ -288,18 +295,13 @@ class Experiment:
         self._session.raise_if_cancelled()
         self._session.depth(queue)  # QueueMissingError now; a worker process would declare it
         self._session.ownership.check_queue(self._vhost_of(parameters), queue)
-        if settings.get("on_error") == "dead-letter":
+        if settings.on_error == "dead-letter":
             self._session.reserve(f"{queue}.dead-letters")
         self.use(queue)
         if loads:
             self._prepare_sampler()
         started = self.programs.start_workers(
-            count,
-            queue,
-            names=names,
-            timeout=timeout,
-            parameters=parameters,
-            **settings,
+            count, queue, settings, names=names, timeout=timeout, parameters=parameters
         )
         self.process_queues.update(dict.fromkeys(started, queue))
         if parameters is None and not self._taps:
@@ -508,10 +510,10 @@ class Experiment:
                 sampler.stop(timeout=0)
 
 
-def _queues_for_failures(settings: Mapping[str, Any]) -> list[str]:
+def _queues_for_failures(settings: WorkerSettings) -> list[str]:
     """Return the queues to which workers with these settings publish failed tasks. The worker reports invalid ones."""
-    queues = [settings.get("dead_letter_queue")]
-    if isinstance(retries := settings.get("retries"), Retries):
+    queues = [settings.dead_letter_queue]
+    if isinstance(retries := settings.retries, Retries):
         queues += [retries.queue, retries.parked, *map(retries.waiting_room, retries.delays)]
     return [queue for queue in queues if queue and isinstance(queue, str)]
 

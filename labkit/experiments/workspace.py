@@ -2,10 +2,8 @@
 
 import contextlib
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from typing import Any, Protocol
-
-import pika
 
 from labkit.base.progress import waiting
 from labkit.clients.worker import Worker
@@ -15,7 +13,6 @@ from labkit.experiments.experiment import Experiment
 from labkit.experiments.lab_session import LabSession
 from labkit.experiments.lanes import SEPARATOR, Lanes, LaneSession
 from labkit.experiments.open_taps import OpenTaps
-from labkit.experiments.worker_roles import roles
 from labkit.ledger import Ledger
 from labkit.loads import Sample
 from labkit.management.api_objects import Queue
@@ -23,8 +20,6 @@ from labkit.programs.program import Program
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.results.one_run.run import Run
 lazy from labkit.experiments.lab_tap import LabTap
-
-WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 
 
 class Guest(Protocol):
@@ -111,26 +106,6 @@ class Workspace:
         self.experiment.use(name, fresh=True, delays=queue.delays)
         self.ledger.routing.add_queue(queue)
         return name
-
-    def workers(
-        self,
-        count: int,
-        queue: str | Sequence[str],
-        *,
-        names: Sequence[str] | None = None,
-        speed: float | Sequence[float] = 1.0,
-        priority: int | Sequence[int] | None = None,
-        latency: float = 0.0,
-        loads: bool = True,
-        timeout: float = WORKERS_TIMEOUT,
-        parameters: pika.ConnectionParameters | None = None,
-        **settings: Any,
-    ) -> list[Worker]:
-        """Start worker threads."""
-        team = roles(count, names, speed, priority, self.experiment.programs.used_names)
-        return self.experiment.add_workers(
-            queue, team, settings, latency=latency, loads=loads, timeout=timeout, parameters=parameters
-        )
 
     def tap(self, *, port: int = 0, loads: bool | None = None, **settings: Any) -> LabTap:
         """Open a tap that records in the ledger of whichever experiment is current."""

@@ -17,6 +17,7 @@ from labkit import brokers
 from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.progress import say, waiting
+from labkit.clients import worker_settings
 from labkit.clients.producer import Producer, Route
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
@@ -24,9 +25,10 @@ from labkit.clients.worker_listener import Listener
 from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError
 from labkit.errors import LabError
 from labkit.experiments import accounts, broker_faults, hash_exchange, retry_queues
+from labkit.experiments.experiment import WORKERS_TIMEOUT
 from labkit.experiments.fault_schedule import Fault
 from labkit.experiments.lab_session import LabSession, check_lesson_name, valid_queue_name
-from labkit.experiments.workspace import WORKERS_TIMEOUT, Workspace
+from labkit.experiments.workspace import Workspace
 from labkit.lab import notebook_setup, open_labs
 from labkit.lab.open_labs import abandon_if_interrupted, sigint_masked
 from labkit.lab.restoring import restore_at_exit, start_found_nodes
@@ -529,9 +531,14 @@ class Lab:
             WaitTimeoutError: The workers didn't subscribe in time.
         """
         arguments = _arguments(locals())
-        if seconds_per_dot is None:
+        team = worker_settings.team_of(arguments.pop("count"), self._pop_worker_settings(arguments))
+        return self.workspace.experiment.add_workers(team=team, **arguments)
+
+    def _pop_worker_settings(self, arguments: dict[str, Any]) -> dict[str, Any]:
+        """Remove the fields of ``WorkerSettings`` from a method's arguments, and return them."""
+        if arguments["seconds_per_dot"] is None:
             arguments["seconds_per_dot"] = self.seconds_per_dot
-        return self.workspace.workers(**arguments)
+        return {name: arguments.pop(name) for name in vars(worker_settings.DEFAULTS) if name in arguments}
 
     @abandon_if_interrupted
     @checks.known_settings()
@@ -593,21 +600,10 @@ class Lab:
             >>> worker.state
             'killed'
         """
-        settings = {
-            "prefetch": prefetch,
-            "ack": ack,
-            "ack_when": ack_when,
-            "on_error": on_error,
-            "own_thread": own_thread,
-            "reconnect": reconnect,
-            "concurrency": concurrency,
-            "speed": speed,
-            "seconds_per_dot": self.seconds_per_dot if seconds_per_dot is None else seconds_per_dot,
-        }
+        arguments = _arguments(locals())
+        settings = worker_settings.WorkerSettings(**self._pop_worker_settings(arguments))
         with waiting("Starting the workers", shown=self.progress):
-            return self.workspace.experiment.add_processes(
-                count, queue, settings, names=names, loads=loads, timeout=timeout, parameters=parameters
-            )
+            return self.workspace.experiment.add_processes(settings=settings, **arguments)
 
     @abandon_if_interrupted
     @checks.known_settings()

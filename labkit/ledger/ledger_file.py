@@ -32,7 +32,7 @@ MAX_HELD = 2**63  # messages on one channel
 _SETUP_TYPES = {
     name: wanted
     for name, wanted in get_type_hints(WorkerSetup).items()
-    if name not in ("subscription", "changes", "limits")
+    if name not in ("subscription", "changes", "limits", "other_settings")
 }
 
 
@@ -50,7 +50,7 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
         "started_at": ledger.started_at,
         "gaps": ledger.gaps,
         "depths": depths,
-        "workers": [asdict(setup) for setup in ledger.routing.roster],
+        "workers": [_worker_fields(setup) for setup in ledger.routing.roster],
         "queues": {name: asdict(settings) for name, settings in ledger.routing.queues.copy().items()},
         "actions": [[round(time, 6), what.value, client] for time, what, client in ledger.actions],
         "notices": [[kind.value, program, detail] for kind, program, detail in ledger.notices],
@@ -67,6 +67,12 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
         row = [round(event.time, 6), event.kind.name, event.task_id, event.worker, event.note, event.delivery]
         yield json.dumps(row)
     yield json.dumps({"events": count})
+
+
+def _worker_fields(setup: WorkerSetup) -> dict[str, Any]:
+    fields = asdict(setup)
+    fields |= fields.pop("other_settings")
+    return fields
 
 
 def _task_fields(ledger: Ledger, task_id: str) -> dict[str, Any]:
@@ -221,11 +227,13 @@ def _worker(saved: dict[str, Any]) -> WorkerSetup:
     values = {name: _typed(name, saved.get(name), wanted) for name, wanted in _SETUP_TYPES.items()}
     if saved.get("subscription") is not None:
         values["subscription"] = _subscription(saved["subscription"])
+    others = {name: value for name, value in saved.items() if name not in WorkerSetup.__dataclass_fields__}
     changes = []
     for time, name, value in saved.get("changes", ()):
-        changes.append(Change(_finite(time), name, _typed(name, value, _SETUP_TYPES[name])))
+        new_value = value if name in others else _typed(name, value, _SETUP_TYPES[name])
+        changes.append(Change(_finite(time), name, new_value))
     limits = tuple(map(_limits, _objects(saved, "limits")))
-    return WorkerSetup(**values, changes=tuple(changes), limits=limits)
+    return WorkerSetup(**values, changes=tuple(changes), limits=limits, other_settings=others)
 
 
 def _limits(saved: dict[str, Any]) -> Limits:

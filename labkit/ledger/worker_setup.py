@@ -1,7 +1,7 @@
 """Describe one worker of a run: who it was, and which settings were in force."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from labkit.ledger.limits import Limits
@@ -97,6 +97,7 @@ class WorkerSetup:
         changes: The ``time``, ``setting`` and ``value`` of each later change, such as a new speed.
         limits: For a program that a tap observed, its prefetch limits after each change: the ``time``, and its
             ``channels``, each with its ``consumers``, its ``shared`` limit and what canceled consumers have ``kept``.
+        other_settings: The settings that have no attribute of their own, by name.
     """
 
     name: str
@@ -122,11 +123,13 @@ class WorkerSetup:
     crash_when: str | None = None
     changes: tuple[Change, ...] = ()
     limits: tuple[Limits, ...] = ()
+    other_settings: Mapping[str, Any] = field(default_factory=dict, repr=False, hash=False)
 
     def history(self, setting: str) -> list[Any]:
         """Return each value that a setting has had, oldest first."""
         later = [change.value for change in self.changes if change.setting == setting]
-        return [getattr(self, setting), *later]
+        first = self.other_settings[setting] if setting in self.other_settings else getattr(self, setting)
+        return [first, *later]
 
     @property
     def slots(self) -> int:
@@ -137,28 +140,3 @@ class WorkerSetup:
     def acks_before_work(self) -> bool:
         """True if the worker was ever set to call ``basic_ack`` before it processes a task."""
         return self.ack in ("manual", None) and "before" in self.history("ack_when")
-
-
-_FIELDS = frozenset(field.name for field in fields(WorkerSetup))
-
-
-def setup_of(name: str, kind: WorkerKind, queues: Sequence[str], settings: Mapping[str, Any]) -> WorkerSetup:
-    """Return the record of one of the lab's own workers. ``settings`` has every field of ``WorkerSettings``."""
-    polls = settings["poll_interval"] is not None
-    prefetches = []
-    priorities = []
-    for queue in queues:
-        consumer = {**settings, **settings["queue_settings"].get(queue, {})}
-        prefetches.append(0 if polls else int(consumer["prefetch"] or 0))
-        priorities.append(consumer["priority"])
-    subscription = Subscription.of_consumers(
-        queues, prefetches, priorities, polls=polls, concurrency=int(settings["concurrency"])
-    )
-    values = {setting: settings[setting] for setting in settings.keys() & _FIELDS}
-    values["handlers"] = tuple(map(str, settings["handlers"]))
-    values["dead_letters"] = bool(settings["dead_letters"])
-    retries = settings["retries"]
-    if retries is not None:
-        values["retry_delays"] = tuple(map(float, retries.delays))
-        values["retry_limit"] = int(retries.limit)
-    return WorkerSetup(name, kind=kind, subscription=subscription, **values)

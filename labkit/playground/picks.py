@@ -5,7 +5,7 @@ from dataclasses import Field, dataclass, field, fields
 from typing import Any, NamedTuple
 
 from labkit.base import checks
-from labkit.clients.worker_settings import yes_or_no
+from labkit.clients.declaration import Control, declared, yes_or_no
 from labkit.compare import STRATEGIES, Strategy
 from labkit.compare.course_file import BUILT_IN_STRATEGIES
 from labkit.compare.strategies.scaling.strategy import Autoscale
@@ -16,21 +16,6 @@ from labkit.playground.settings import MAX_STRATEGIES, without_scenario_name
 PREFETCH_SUMMARY = (
     "Each worker holds at most N unacknowledged tasks; the rest wait in the queue for a free worker."
 )
-# Where the command line's explanation of a setting would be wrong on a form
-HINTS = {
-    "prefetch": "The number of unacknowledged tasks a worker may hold. Leave it empty for no limit.",
-    "ack": "“automatic” means auto_ack=True, which ignores the prefetch count. “forgotten” means that the worker"
-    " never acks.",
-    "ack_when": "",
-    "concurrency": "How many tasks a worker runs at the same time.",
-    "queue_type": "",
-    "metric": "“total” counts ready and unacknowledged messages.",
-    "priorities": "One priority per worker, such as 10/0. Leave it empty to prefer the fastest workers.",
-}
-PLACEHOLDERS = {"prefetch": "no limit", "command": "optional, such as python v2.py {prefetch} {queue}"}
-LABELS = {"ack_when": "When to ack", "command": "Own command"}
-# The form offers these for every strategy, after the strategy's own controls.
-WORKER_CONTROLS = ("ack_when", "concurrency", "command")
 
 
 class Option(NamedTuple):
@@ -67,8 +52,12 @@ class Pick:
     def _settings(self) -> list[Field[Any]]:
         """Return the settings that have a control."""
         own = self.original.options()
-        shared = [setting for setting in fields(self.original) if setting.name in WORKER_CONTROLS]
+        shared = [setting for setting in fields(self.original) if self._control(setting).always]
         return own + [setting for setting in shared if setting not in own]
+
+    def _control(self, setting: Field[Any]) -> Control:
+        control: Control = declared(type(self.original), setting.name).get("control", Control())
+        return control
 
     def _parse(self, setting: Field[Any], text: str) -> Any:
         if not text:
@@ -97,9 +86,11 @@ class Pick:
             name = setting.name
             text = self.typed.get(name, _as_text(getattr(self.original, name)))
             choices = ("no", "yes") if _parser(setting) is yes_or_no else setting.metadata.get("choices", ())
-            hint = HINTS.get(name, _as_sentence(setting.metadata.get("explanation", "")))
-            placeholder = PLACEHOLDERS.get(name, _as_text(setting.default))
-            label = LABELS.get(name, name.replace("_", " ").capitalize())
+            _, label, hint, placeholder = self._control(setting)
+            if hint is None:
+                hint = _as_sentence(setting.metadata.get("explanation", ""))
+            placeholder = placeholder or _as_text(setting.default)
+            label = label or name.replace("_", " ").capitalize()
             options.append(Option(name, label, text, choices, hint, placeholder))
         return options
 

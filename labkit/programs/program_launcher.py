@@ -2,11 +2,11 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import pika
 
 from labkit.clients.worker import Worker
+from labkit.clients.worker_settings import WorkerSettings
 from labkit.errors import BrokenProgramError
 from labkit.ledger import Ledger
 from labkit.ledger.notices import NoticeKind
@@ -69,11 +69,11 @@ class Programs:
         self,
         n: int,
         queue: str,
+        settings: WorkerSettings,
         *,
         names: Sequence[str] | None = None,
         timeout: float = CONSUMERS_TIMEOUT,
         parameters: pika.ConnectionParameters | None = None,
-        **settings: Any,
     ) -> list[Program]:
         """Start ``labkit worker`` n times; see ``Lab.processes``."""
         return self._starter().start_workers(

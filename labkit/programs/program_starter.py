@@ -3,14 +3,14 @@
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pika
 
 from labkit.base import checks
+from labkit.clients.recorded_setup import setup_of
 from labkit.clients.worker_settings import WorkerSettings, option_words
 from labkit.ledger import Ledger
-from labkit.ledger.worker_setup import WorkerSetup, setup_of
+from labkit.ledger.worker_setup import WorkerSetup
 from labkit.programs import program_lookup
 from labkit.programs.broker_access import BrokerAccess
 from labkit.programs.program import Program, end
@@ -56,18 +56,17 @@ class ProgramStarter:
         names: Sequence[str] | None,
         timeout: float,
         parameters: pika.ConnectionParameters | None,
-        settings: Mapping[str, Any],
+        settings: WorkerSettings,
     ) -> list[Program]:
         """Start ``labkit worker`` n times, and return when each copy has subscribed."""
         options = [f"--queue={queue}", "--name={name}", *option_words(settings)]
         command = [console_python(), "-m", "labkit", "worker", *options]
         environment = self._access.for_lab_worker(parameters)
         called = self._registry.new_names(n, names, "process")
-        in_force = vars(WorkerSettings(**settings))
 
         def launch(name: str, words: Sequence[str], variables: Mapping[str, str]) -> Program:
             self._ledger.routing.roster.enroll(
-                setup_of(name, "process", [queue], in_force), self._ledger.now()
+                setup_of(name, "process", [queue], settings), self._ledger.now()
             )
             return Program(name, words, variables)
 

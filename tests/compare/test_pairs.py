@@ -20,7 +20,7 @@ from support.runner import undecided
 
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.strategies import catalog
-from labkit.compare.strategies.support_table import QUEUE_ARGUMENTS, SETTINGS
+from labkit.compare.strategies.support_table import QUEUE_ARGUMENTS
 from labkit.tasks.handlers import HANDLERS
 
 USUAL_CASES = 6
@@ -48,15 +48,15 @@ SIMULATIONS_THAT_FAILED = [
 
 
 def test_every_setting_and_queue_argument_has_a_generated_value():
-    generated = {"queues_for", *factors.RACE_FACTORS}  # that method comes with the factor "strategy"
+    generated = set(factors.RACE_FACTORS)
     generated |= {f"{name}={value}" for name, values in factors.RACE_FACTORS.items() for value in values}
-    generated |= {"autoscale", "autoscale.interval", *factors.SCALING}
+    generated |= set(factors.SCALING)
     generated |= {f"metric={value}" for value in factors.SCALING["metric"]}
     built_in = {
         cls for cls in vars(catalog).values() if isinstance(cls, type) and issubclass(cls, catalog.Strategy)
     }
     assert built_in <= set(map(type, BASES.values()))
-    wanted = {*SETTINGS, *QUEUE_ARGUMENTS}
+    wanted = {"latency", *QUEUE_ARGUMENTS}
     for cls in (WorkerSettings, *built_in):
         for field in fields(cls):
             choices = set(field.metadata.get("choices", ())) - {field.default}

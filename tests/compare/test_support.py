@@ -12,11 +12,11 @@ from hypothesis import strategies as st
 
 from labkit import Strategy, tasks
 from labkit.clients import Retries
+from labkit.clients.declaration import Support
 from labkit.clients.worker_settings import WorkerSettings, options
 from labkit.compare import Fault, plan_comparison, simulate, study
 from labkit.compare.racing.own_command import UNSEEN_STARTS, command_words, early_acks, mismatches
 from labkit.compare.racing.worker_kinds import check_plan
-from labkit.compare.strategies import support_table as table
 from labkit.compare.strategies.strategy import (
     UndefinedStrategy,
     _label_part,
@@ -44,19 +44,16 @@ def warnings_of(strategy, kind="threads", command="", workload=(1, 2), **argumen
     return check_plan(plan_comparison([strategy], workload, **arguments), kind, command)
 
 
-def test_every_setting_has_a_row_and_every_row_a_setting():
-    classes = {WorkerSettings, *map(built_in_class, named_strategies().values())}
-    names = {field.name for owner in classes for field in fields(owner)}
-    rows = {name.partition("=")[0].rpartition(".")[2] for name in table.SETTINGS}
-    assert rows == {*names, "latency", table.SEVERAL_QUEUES, table.AUTOSCALE}
+def test_every_setting_says_where_it_takes_effect():
+    for owner in {WorkerSettings, *map(built_in_class, named_strategies().values())}:
+        for field in fields(owner):
+            assert isinstance(field.metadata["support"], Support), field.name
+            assert set(field.metadata["support_of"]) <= set(field.metadata["choices"]), field.name
 
 
-def test_a_process_has_an_option_for_every_setting_that_the_table_promises():
-    promised = {
-        field.name for field in fields(WorkerSettings) if table.SETTINGS[field.name].processes is table.YES
-    }
-    # The tap finds out about a dead-letter exchange by itself.
-    assert promised - {"dead_letters"} == {field.name for field in options()}
+def test_a_process_can_read_each_of_its_options():
+    for field in options():
+        assert field.metadata["choices"] or field.metadata["parse"] is not str, field.name
 
 
 @pytest.mark.parametrize(
@@ -237,7 +234,9 @@ def test_a_typed_command_keeps_its_commas(text):
 def test_a_mismatch_is_reported_exactly_if_the_worker_behaved_differently(asked, used, asked_ack, used_ack):
     strategy = Strategy(prefetch=asked or None, ack=asked_ack)
     seen = WorkerSetup("own name", kind="program", subscription=Subscription("compare", used), ack=used_ack)
-    found = mismatches(strategy, "run {prefetch}", {"worker-1": strategy.team_settings()}, [seen])
+    found = mismatches(
+        strategy, "run {prefetch}", {"worker-1": WorkerSettings(**strategy.team_settings())}, [seen]
+    )
     assert len(found) == (asked_ack != used_ack or (used_ack == "manual" and asked != used))
 
 

@@ -38,7 +38,7 @@ PER_WORKER = {
 }
 SETTINGS = {
     Worker: WORKER,
-    Lab.workers: signature(Worker) | LABS_DOT | PER_WORKER,
+    Lab.workers: signature(Worker, without=("settings",)) | LABS_DOT | PER_WORKER,
     Lab.processes: PROCESS | LABS_DOT,
     Lab.publish: PRODUCER,
     Lab.run: PRODUCER,
@@ -69,6 +69,12 @@ def test_every_setting_is_an_explicit_keyword_with_its_owners_type_and_default(f
     assert inspect.Parameter.VAR_KEYWORD not in kinds
 
 
+@pytest.fixture
+def unchecked_settings(monkeypatch):
+    """Let ``WorkerSettings`` take markers as values."""
+    monkeypatch.setattr(WorkerSettings, "__post_init__", lambda self: None)
+
+
 def test_a_worker_passes_on_every_setting(monkeypatch):
     owner = Mock(return_value=WorkerSettings())
     monkeypatch.setattr("labkit.clients.worker.WorkerSettings", owner)
@@ -77,17 +83,19 @@ def test_a_worker_passes_on_every_setting(monkeypatch):
     assert owner.call_args.kwargs == settings
 
 
-def test_workers_passes_on_every_setting(stub_lab):
+def test_workers_passes_on_every_setting(stub_lab, unchecked_settings):
     settings = markers(Lab.workers)
     stub_lab.workers(1, "tasks", **settings)
-    _, (role,), shared = stub_lab.workspace.experiment.add_workers.call_args.args
-    assert shared | role == settings | {"name": None}
+    arguments = stub_lab.workspace.experiment.add_workers.call_args.kwargs
+    (own,) = arguments["team"]
+    assert settings.items() <= (arguments | vars(own)).items()
 
 
-def test_processes_passes_on_every_setting(stub_lab):
+def test_processes_passes_on_every_setting(stub_lab, unchecked_settings):
     settings = markers(Lab.processes)
     stub_lab.processes(1, "tasks", **settings)
-    assert stub_lab.workspace.experiment.add_processes.call_args.args[-1] == settings
+    passed = stub_lab.workspace.experiment.add_processes.call_args.kwargs["settings"]
+    assert vars(passed) == vars(WorkerSettings()) | settings
 
 
 @pytest.mark.parametrize("method", [Lab.publish, Lab.run], ids=["publish", "run"])

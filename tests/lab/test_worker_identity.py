@@ -15,6 +15,7 @@ from labkit import Run, Strategy, tasks
 from labkit.charts.drawing.chart_input import chart_inputs
 from labkit.charts.worker_loads.loads_findings import acks_early
 from labkit.clients import Worker
+from labkit.clients.recorded_setup import setup_of
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import simulate
 from labkit.errors import UsageError
@@ -37,7 +38,8 @@ def test_only_a_name_that_is_in_use_gets_a_number(wanted, taken):
 def test_the_record_has_a_place_for_every_setting():
     in_subscription = {"prefetch", "priority", "queue_settings", "concurrency"}
     unnamed = {field.name for field in fields(WorkerSettings)} - {field.name for field in fields(WorkerSetup)}
-    assert unnamed == in_subscription | {"retries"}
+    record = setup_of("Ada", "thread", ["tasks"], WorkerSettings())
+    assert unnamed == in_subscription | {"retries", *record.other_settings}
 
 
 def test_live_workers_with_one_name_are_told_apart(lab, tmp_path):

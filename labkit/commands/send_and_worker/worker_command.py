@@ -26,6 +26,7 @@ from labkit.clients.worker_settings import option_name, options
 from labkit.commands.shared import arguments
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
+from labkit.tasks.typed_durations import parse_duration
 lazy from labkit.base import checks
 lazy from labkit.brokers import Broker
 lazy from labkit.brokers.connection import explain
@@ -38,6 +39,7 @@ lazy from labkit.commands.send_and_worker.worker_lines import PrintedLines
 
 DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 POLL_INTERVAL = 0.05  # seconds between two checks that the worker still runs
+KINDS = {float: "a number", parse_duration: "a duration"}  # what a setting's ``parse`` expects
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -80,7 +82,8 @@ def add_setting(parser: argparse.ArgumentParser, setting: Field[Any]) -> None:
         except UsageError as error:  # a ValueError, too
             raise argparse.ArgumentTypeError(f"{error.what} {error.do}") from error
         except ValueError as error:
-            raise argparse.ArgumentTypeError(f"{text!r} is not {about['kind']}") from error
+            kind = KINDS.get(about["parse"], "a whole number")
+            raise argparse.ArgumentTypeError(f"{text!r} is not {kind}") from error
 
     if about["choices"]:
         explanation = f"{about['explanation']} (default: {setting.default})"

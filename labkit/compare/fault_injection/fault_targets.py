@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
 
 from labkit.clients.worker import State, Worker
 from labkit.errors import LabError, UsageError
@@ -195,12 +194,9 @@ class FaultInjector:
                 do="Start the worker with lab.workers, lab.processes or lab.program instead.",
             )
         name = new_worker_name([worker.name for worker in workers])
-        settings: dict[str, Any] = vars(workers[-1].settings) | {
-            "names": [name],
-            "speed": 1.0,
-            "crash_in": None,
-        }
-        start = partial(self._workspace.workers, 1, list(workers[-1].queues), loads=False, **settings)
+        team = [workers[-1].settings.derive(speed=1.0, crash_in=None)]
+        add_workers = self._workspace.experiment.add_workers
+        start = partial(add_workers, workers[-1].queues, team, names=[name], loads=False)
         self._apply(Fault(JOIN, name, fault.after), start)
 
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from labkit.base import checks
-from labkit.compare.strategies.layout import Layout, queue_type_of, true_speed
+from labkit.compare.strategies.layout import Layout, PlannedSettings, queue_type_of
 
 NO_LIMIT = 0
 # https://www.rabbitmq.com/docs/confirms
@@ -85,12 +85,13 @@ class ModelTopology:
         return cls(_queues(layout, queue_type), workers, *_routes(layout, task_ids, numbers))
 
 
-def _worker(settings: Mapping[str, Any], speed: float, pace: float, queues: Iterable[int]) -> ModelWorker:
-    speed = true_speed(settings, speed, pace)
-    worker = ModelWorker(speed, settings.get("concurrency", 1), settings["ack_when"] == "before")
-    if settings.get("poll_interval") is None:
+def _worker(settings: PlannedSettings, speed: float, pace: float, queues: Iterable[int]) -> ModelWorker:
+    worker = ModelWorker(
+        settings.true_speed(speed, pace), settings.concurrency, settings.ack_when == "before"
+    )
+    if settings.poll_interval is None:
         return worker
-    return worker._replace(polled_queues=tuple(queues), poll_interval=settings["poll_interval"])
+    return worker._replace(polled_queues=tuple(queues), poll_interval=settings.poll_interval)
 
 
 def _queues(layout: Layout, queue_type: str) -> list[ModelQueue]:
@@ -99,18 +100,17 @@ def _queues(layout: Layout, queue_type: str) -> list[ModelQueue]:
         for name, arguments in layout.queues.items()
     }
     for workers, names, settings in layout.roles:
-        if settings.get("poll_interval") is not None:
+        if settings.polls:
             continue
-        overrides = settings.get("queue_settings") or {}
         # The queues share these lists, since a queue per customer can mean millions of consumers.
         members: dict[int, list[Consumer]] = {}
         for name in names:
-            own = {**settings, **overrides[name]} if name in overrides else settings
+            own = settings.on_queue(name)
             queue = queues[name]
             limit = _limit(own, queue)
             if limit not in members:
                 members[limit] = [(worker, limit) for worker in workers]
-            queue.consumers.append(Consumers(members[limit], own.get("priority") or 0))
+            queue.consumers.append(Consumers(members[limit], own.priority or 0))
     for name, queue in queues.items():
         if layout.queues[name].get("x-single-active-consumer") and queue.consumers:
             # A classic queue ignores consumer priorities here.
@@ -120,11 +120,11 @@ def _queues(layout: Layout, queue_type: str) -> list[ModelQueue]:
     return list(queues.values())
 
 
-def _limit(settings: Mapping[str, Any], queue: ModelQueue) -> int:
-    if settings["ack"] == "automatic":
+def _limit(settings: PlannedSettings, queue: ModelQueue) -> int:
+    if settings.ack == "automatic":
         return NO_LIMIT
     default = QUORUM_DEFAULT_PREFETCH if queue.is_quorum else NO_LIMIT
-    return int(settings["prefetch"] or default)
+    return int(settings.prefetch or default)
 
 
 def _routes(

@@ -2,11 +2,10 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from labkit.compare.feasibility import team_settings
 from labkit.compare.preparation import timers
-from labkit.compare.strategies.layout import Layout
+from labkit.compare.strategies.layout import Layout, PlannedSettings
 from labkit.compare.strategies.strategy import Strategy
 lazy from labkit.results.one_run.simulated import Replayed
 
@@ -33,11 +32,11 @@ class Entry:
     @property
     def slots(self) -> list[int]:
         """How many tasks each worker processes at the same time."""
-        return [settings["concurrency"] for settings in self.layout.worker_settings]
+        return [settings.concurrency for settings in self.layout.worker_settings]
 
-    def worker_settings(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
+    def worker_settings(self, worker: int, speeds: Sequence[float]) -> PlannedSettings:
         """Return the settings that this worker runs with. Workers are numbered from 0."""
         if worker < len(self.speeds):
-            return dict(self.layout.worker_settings[worker])
+            return self.layout.worker_settings[worker]
         settings = team_settings(self.strategy, speeds, first=worker)[0]
         return timers.scaled_settings(settings, self.speed_up)

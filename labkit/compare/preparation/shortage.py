@@ -19,7 +19,7 @@ def shortage(workload: SimulatedWorkload, teams: Sequence[tuple[Layout, Sequence
     """
     period = float(workload.arrivals[-1])
     work = float(workload.seconds.sum())
-    capacity, workers = max((_capacity(layout, speeds), len(speeds)) for layout, speeds in teams)
+    capacity, workers = max((layout.capacity(speeds), len(speeds)) for layout, speeds in teams)
     # If one task outlasts the arrivals, the period says nothing about the number of workers.
     longest = float(workload.seconds.max())
     if period < MIN_ARRIVAL_TIME or work / capacity < FAR_TOO_FEW * max(period, longest):
@@ -30,9 +30,3 @@ def shortage(workload: SimulatedWorkload, teams: Sequence[tuple[Layout, Sequence
         f" would keep {'it' if workers == 1 else 'them'} busy for at least {duration(work / capacity)}. It takes"
         f" about {needed:,} workers to do the work as fast as it arrives."
     )
-
-
-def _capacity(layout: Layout, speeds: Sequence[float]) -> float:
-    """Return the seconds of work that a team can do per second."""
-    roles = zip(layout.worker_settings, speeds, strict=True)
-    return float(sum(settings.get("speed", speed) * settings["concurrency"] for settings, speed in roles))

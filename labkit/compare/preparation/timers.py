@@ -8,8 +8,10 @@ from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import duration
+from labkit.clients.declaration import REFUSED, SCALED, declared
+from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.strategies import support_table as table
-from labkit.compare.strategies.layout import BrokerFeatures, Layout, queue_type_of
+from labkit.compare.strategies.layout import BrokerFeatures, Layout, PlannedSettings, queue_type_of
 from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.support.checking import check_support, nouns, used_by
 from labkit.compare.support.combinations import MIN_CONSUMER_TIMEOUT_BEFORE_4_3
@@ -38,13 +40,13 @@ class Timer:
         return speed_up <= self.max_speed_up or self.seconds / speed_up >= self.min_seconds
 
 
-def scaled_settings(settings: Mapping[str, Any], speed_up: float) -> dict[str, Any]:
+def scaled_settings(settings: PlannedSettings, speed_up: float) -> PlannedSettings:
     """Return a worker's settings with their times divided by the speed-up."""
-    scaled = dict(settings)
-    for name, value in settings.items():
-        if value and table.SETTINGS[name].speed_up is table.SCALED:
-            scaled[name] /= speed_up
-    return scaled
+    scaled = {}
+    for name, value in settings.chosen.items():
+        if value and declared(WorkerSettings, name)["support"].speed_up is SCALED:
+            scaled[name] = value / speed_up
+    return settings.derive(**scaled) if scaled else settings
 
 
 def scaled_layout(layout: Layout, speed_up: float) -> Layout:
@@ -72,7 +74,7 @@ class StrategyTimers:
 
     def max_speed_up(self, broker: BrokerFeatures) -> float:
         """Return the highest speed-up that works on this broker, or on every broker if its version isn't known."""
-        if nouns(self._used, "speed_up", table.REFUSED):
+        if nouns(self._used, "speed_up", REFUSED):
             return 1.0
         if broker.version is None:
             return min(self.max_speed_up(BrokerFeatures(version)) for version in ((4, 2), (4, 3)))
@@ -80,10 +82,7 @@ class StrategyTimers:
 
     def notes(self, longest_task: float, speed_up: float, broker: BrokerFeatures) -> tuple[str, ...]:
         """Return a sentence if a speed-up could hide that a task outlasts the broker's own consumer timeout."""
-        holds_tasks = any(
-            (settings["ack"], settings["ack_when"]) == ("manual", "after")
-            for settings in self._layout.worker_settings
-        )
+        holds_tasks = any(settings.holds_tasks for settings in self._layout.worker_settings)
         if speed_up <= 1 or longest_task <= DEFAULT_CONSUMER_TIMEOUT or not holds_tasks:
             return ()
         for arguments in self._layout.queues.values():
@@ -118,7 +117,8 @@ class StrategyTimers:
 
     def _timers(self, broker: BrokerFeatures) -> Iterator[Timer]:
         for used in self._used:
-            if used.name in table.SETTINGS and used.support.min_seconds and used.value:
+            # Only a setting's timer has a noun. Those in queue arguments are in milliseconds, and follow below.
+            if used.support.noun and used.support.min_seconds and used.value:
                 yield Timer(used.noun, used.value, used.support.min_seconds)
         for arguments in self._layout.queues.values():
             for name, milliseconds in _timed_arguments(arguments):
@@ -145,7 +145,7 @@ def checked_limit(all_timers: Sequence[StrategyTimers], speed_up: float, broker:
 def _timed_arguments(arguments: Mapping[str, Any]) -> Iterator[tuple[str, int]]:
     """Yield the name and the milliseconds of each timer. An invalid value is left for the broker to refuse."""
     for name, value in arguments.items():
-        is_timer = table.QUEUE_ARGUMENTS.get(name, table.UNMODELED).speed_up is table.SCALED
+        is_timer = table.QUEUE_ARGUMENTS.get(name, table.UNMODELED).speed_up is SCALED
         if is_timer and checks.is_whole(value) and 0 < value <= MAX_MILLISECONDS:
             yield name, int(value)
 

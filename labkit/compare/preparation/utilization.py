@@ -6,7 +6,6 @@ from itertools import cycle, islice
 from random import Random
 
 from labkit.compare.feasibility import team_settings
-from labkit.compare.strategies.layout import true_speed
 from labkit.compare.strategies.strategy import Strategy, built_in_class
 from labkit.errors import UsageError
 from labkit.results.phrases import quoted
@@ -19,10 +18,7 @@ def dots_per_second(strategy: Strategy, team: Sequence[float], pace: float) -> f
     if type(strategy).settings_for is built_in_class(strategy).settings_for:
         return sum(speeds) * strategy.concurrency / pace
     workers = zip(team_settings(strategy, speeds), speeds, strict=True)
-    return (
-        sum(true_speed(settings, speed, pace) * int(settings["concurrency"]) for settings, speed in workers)
-        / pace
-    )
+    return sum(settings.true_speed(speed, pace) * settings.concurrency for settings, speed in workers) / pace
 
 
 def capacity_note(strategies: Sequence[Strategy], team: Sequence[float]) -> list[str]:

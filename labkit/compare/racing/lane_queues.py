@@ -6,7 +6,7 @@ from typing import Any
 
 from labkit.base.log import ignoring
 from labkit.clients.retries import Retries
-from labkit.compare.strategies.layout import DEFAULT_QUEUE
+from labkit.compare.strategies.layout import DEFAULT_QUEUE, PlannedSettings
 from labkit.errors import QueueMissingError
 from labkit.experiments.lab_session import valid_queue_name
 from labkit.experiments.retry_queues import delay_queue
@@ -37,24 +37,24 @@ class LaneQueues:
             arguments = {"x-queue-type": self._queue_type, **arguments}
             self.names[short] = self._workspace.declare(self._full_name(short), arguments)
 
-    def prepare_worker(self, queues: Sequence[str], settings: Mapping[str, Any]) -> dict[str, Any]:
+    def prepare_worker(self, queues: Sequence[str], settings: PlannedSettings) -> PlannedSettings:
         """Declare the queues for a worker's failed tasks, and return its settings with full names."""
-        prepared = dict(settings)
-        if per_queue := settings.get("queue_settings"):
+        prepared: dict[str, Any] = {}
+        if per_queue := settings.queue_settings:
             # ``settings_for`` isn't told a worker's queues, so it may also name those of other workers.
             prepared["queue_settings"] = {
                 self.names[queue]: per_queue[queue] for queue in queues if queue in per_queue
             }
-        if retries := settings.get("retries"):
+        if retries := settings.retries:
             prepared["retries"] = self._declare_retries(replace(retries, queue=self.names[retries.queue]))
         # A process declares its own.
-        if settings["on_error"] == "dead-letter" and self._worker_kind == "threads":
-            given = settings.get("dead_letter_queue")
+        if settings.on_error == "dead-letter" and self._worker_kind == "threads":
+            given = settings.dead_letter_queue
             name = self._existing(given) or self._full_name(given or f"{queues[0]}.dead-letters")
             if not self._existing(name):
                 self._declare_final_queue(name)
             prepared["dead_letter_queue"] = name
-        return prepared
+        return settings.derive(**prepared)
 
     def _full_name(self, short: str) -> str:
         if short == DEFAULT_QUEUE and self._worker_kind == "command":

@@ -7,14 +7,16 @@ from typing import Any
 import pika
 
 from labkit.base.redaction import Command
-from labkit.clients.worker_settings import options as worker_options
 from labkit.compare.preparation.entry import Entry
 from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing import own_command
 from labkit.compare.racing.lane_queues import LaneQueues
-from labkit.compare.support.checking import check_worker
+from labkit.compare.strategies.layout import PlannedSettings
+from labkit.compare.support.checking import check_worker, used_by_worker
 from labkit.experiments.workspace import Workspace
 from labkit.programs.program_launcher import CONSUMERS_TIMEOUT
+
+Route = pika.ConnectionParameters | None  # a tap, or None for the broker itself
 
 
 class LaneTeam:
@@ -35,9 +37,9 @@ class LaneTeam:
         self.command = Command(entry.strategy.command or plan.command)
         self.names = list(entry.names)
         self.speeds = list(entry.speeds)
-        self.planned: dict[str, dict[str, Any]] = {}
+        self.planned: dict[str, PlannedSettings] = {}
         self.queues = LaneQueues(workspace, entry.strategy.queue_type, self.kind)
-        self.route: Callable[[str], pika.ConnectionParameters | None] = lambda name: None
+        self.route: Callable[[str], Route] = lambda name: None
         self._workspace = workspace
         self._entry = entry
         self._plan = plan
@@ -45,50 +47,46 @@ class LaneTeam:
     def start(self, workers: Sequence[int]) -> None:
         """Start these workers in order, those with the same queues and settings in one call."""
         subscriptions = self._entry.layout.subscriptions
-        roles = {worker: (subscriptions[worker], self._settings(worker)) for worker in workers}
-        for (queues, settings), alike in groupby(workers, key=roles.__getitem__):
+        roles = {worker: (subscriptions[worker], *self._settings_and_tap(worker)) for worker in workers}
+        for (queues, settings, tap), alike in groupby(workers, key=roles.__getitem__):
             if queues:
-                self._start_alike(list(alike), queues, settings)
+                self._start_alike(list(alike), queues, settings, tap)
 
     def join(self, name: str, queues: tuple[str, ...]) -> None:
         """Add a worker of normal speed."""
         worker = len(self.names)
         self.names.append(name)
         self.speeds.append(1.0)
-        settings = self._settings(worker)
+        settings, tap = self._settings_and_tap(worker)
         if self.kind != "threads":  # the plan didn't foresee a worker that is added with a button
-            check_worker(settings, len(queues), "command" if self.kind == "command" else "processes")
-        self._start_alike([worker], queues, settings)
+            used = used_by_worker(settings, len(queues))
+            check_worker(used, "command" if self.kind == "command" else "processes")
+        self._start_alike([worker], queues, settings, tap)
 
-    def _settings(self, worker: int) -> dict[str, Any]:
-        settings = self._entry.worker_settings(worker, self.speeds)
-        if self.kind == "threads" and (tap := self.route(self.names[worker])) is not None:
-            return {**settings, "parameters": tap}
-        return settings
+    def _settings_and_tap(self, worker: int) -> tuple[PlannedSettings, Route]:
+        tap = self.route(self.names[worker]) if self.kind == "threads" else None
+        return self._entry.worker_settings(worker, self.speeds), tap
 
-    def _start_alike(self, workers: list[int], queues: tuple[str, ...], own_settings: dict[str, Any]) -> None:
+    def _start_alike(
+        self, workers: list[int], queues: tuple[str, ...], settings: PlannedSettings, tap: Route
+    ) -> None:
         full_names = [self.queues.names[queue] for queue in queues]
         names = [self.names[worker] for worker in workers]
-        speeds = [own_settings.get("speed", self.speeds[worker]) for worker in workers]
-        settings = {
-            "seconds_per_dot": self._plan.pace,
-            "latency": self._plan.latency,
-            **self.queues.prepare_worker(queues, own_settings),
-            "speed": speeds,
-        }
-        self.planned |= dict.fromkeys(names, own_settings)
+        prepared = self.queues.prepare_worker(queues, settings)
+        team = [prepared.in_force(self.speeds[worker], self._plan.pace) for worker in workers]
+        self.planned |= dict.fromkeys(names, settings)
         experiment = self._workspace.experiment
         loads = self._plan.loads
         waiting: dict[str, Any] = {"timeout": CONSUMERS_TIMEOUT, "parameters": None}
         if self.kind == "threads":
-            self._workspace.workers(len(workers), full_names, names=names, loads=loads, **settings)
+            experiment.add_workers(
+                full_names, team, names=names, loads=loads, latency=self._plan.latency, parameters=tap
+            )
         elif self.kind == "processes":
-            options = {field.name: settings[field.name] for field in worker_options()}
-            for name, speed in zip(names, speeds, strict=True):
-                own = {**options, "speed": speed}
+            for name, own in zip(names, team, strict=True):
                 experiment.add_processes(1, full_names[0], own, names=[name], loads=loads, **waiting)
         else:
-            words = own_command.command_words(self.command, full_names[0], settings["prefetch"])
+            words = own_command.command_words(self.command, full_names[0], settings.prefetch)
             # Without a count, the copies subscribe in order, as threads do.
             experiment.add_programs(
                 words, None, names=names, consumers=full_names[0], use_tap=True, **waiting

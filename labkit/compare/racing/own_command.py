@@ -2,12 +2,12 @@
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from dataclasses import fields
 
 from labkit.base.redaction import MASK, Command
 from labkit.base.words import listed, plural, prefetch_limit, split_words
-from labkit.compare.strategies.strategy import Strategy
-from labkit.compare.strategies.support_table import SETTINGS
+from labkit.clients.worker_settings import TeamSettings, WorkerSettings
+from labkit.compare.strategies.strategy import Strategy, built_in_class, named_strategies
 from labkit.compare.support.checking import warning
 from labkit.errors import UsageError
 from labkit.ledger import Span
@@ -53,8 +53,10 @@ def check_command(command: object, field: str = "command") -> None:
 
 def input_warnings(command: str, tasks: Sequence[Task]) -> Iterator[str]:
     """Yield a sentence about each argument or message body that the command may not expect."""
+    owners: set[type[TeamSettings]] = {WorkerSettings, *map(built_in_class, named_strategies().values())}
+    settings = [field.name for owner in owners for field in fields(owner)]
     for name in PLACEHOLDER.findall(command):
-        if name not in FILLED_IN and any(known in name.lower() for known in (*SETTINGS, "queue")):
+        if name not in FILLED_IN and any(known in name.lower() for known in (*settings, "queue", "latency")):
             yield f"The command gets {{{name}}} as it's written. The lab fills in {PREFETCH} and {QUEUE}."
     if in_json := [task for task in tasks if task.content_type == JSON and task.kind == "dots"]:
         example = f'{{"task": "dots", "cost": {in_json[0].cost:g}}}'
@@ -64,19 +66,19 @@ def input_warnings(command: str, tasks: Sequence[Task]) -> Iterator[str]:
         )
 
 
-def unpassed_settings(strategy: Strategy, command: str, team: Iterable[Mapping[str, Any]]) -> Iterator[str]:
+def unpassed_settings(strategy: Strategy, command: str, team: Iterable[WorkerSettings]) -> Iterator[str]:
     """Yield a sentence about each setting that the command doesn't get, although the tap can check it."""
     for settings in team:
         if PREFETCH not in command and _claims_prefetch(strategy, command, settings):
             yield warning(
                 strategy, f"can't pass on its prefetch count, because the command has no {PREFETCH}"
             )
-        if settings["ack"] == "automatic":
+        if settings.ack == "automatic":
             yield warning(strategy, "sets ack=automatic, but your command chooses its own ack mode")
 
 
 def mismatches(
-    strategy: Strategy, command: str, planned: Mapping[str, Mapping[str, Any]], team: Iterable[WorkerSetup]
+    strategy: Strategy, command: str, planned: Mapping[str, WorkerSettings], team: Iterable[WorkerSetup]
 ) -> list[str]:
     """Return a sentence if the tap saw other settings than the ``planned`` ones, which are by worker name."""
     seen = [setup for setup in team if setup.kind == "program" and setup.ack]
@@ -108,18 +110,18 @@ def early_acks(strategy: Strategy, attempts: Iterable[Span], tasks: Iterable[Tas
     return [warning(strategy, reason)]
 
 
-def _claims_prefetch(strategy: Strategy, command: str, settings: Mapping[str, Any]) -> bool:
+def _claims_prefetch(strategy: Strategy, command: str, settings: WorkerSettings) -> bool:
     """Return False if the prefetch count is left to the command, and the label doesn't say otherwise."""
     says_unlimited = prefetch_limit(None) in strategy.label or strategy.title == "round-robin"
-    return PREFETCH in command or settings["prefetch"] is not None or says_unlimited
+    return PREFETCH in command or settings.prefetch is not None or says_unlimited
 
 
-def _difference(strategy: Strategy, command: str, settings: Mapping[str, Any], seen: WorkerSetup) -> str:
-    if settings["ack"] == "automatic":
+def _difference(strategy: Strategy, command: str, settings: WorkerSettings, seen: WorkerSetup) -> str:
+    if settings.ack == "automatic":
         return "" if seen.ack == "automatic" else "manual instead of automatic acknowledgement"
     if not _claims_prefetch(strategy, command, settings):
         return ""
-    planned = prefetch_limit(settings["prefetch"])
+    planned = prefetch_limit(settings.prefetch)
     if seen.ack == "automatic":
         return f"automatic acknowledgement instead of manual acknowledgement with {planned}"
     actual = "basic_get" if seen.subscription is None else prefetch_limit(seen.subscription.prefetch or None)

@@ -4,12 +4,21 @@ from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
 from labkit.base.words import duration
+from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.fault_injection.fault_targets import PROCESS_ACTIONS
 from labkit.compare.preparation.entry import Entry
 from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing import own_command
 from labkit.compare.strategies.strategy import Strategy
-from labkit.compare.support.checking import USE_THREADS, check_support, check_worker, used_by, used_setting
+from labkit.compare.strategies.support_table import LATENCY
+from labkit.compare.support.checking import (
+    USE_THREADS,
+    Used,
+    check_support,
+    check_worker,
+    used_by,
+    used_setting,
+)
 from labkit.errors import UsageError
 from labkit.faults import FaultKind
 
@@ -88,17 +97,18 @@ def check_entry(entry: Entry, plan: ComparisonPlan, worker_kind: str, command: s
             raise error
     warnings = Warnings(list(layout.caveats), list(layout.notes), [])
     used = list(used_by(strategy, layout))
-    used += [used_setting("speed", speed) for speed in set(entry.speeds) - {1}]
+    used += [used_setting(WorkerSettings, "speed", speed) for speed in set(entry.speeds) - {1}]
     if worker_kind != "threads":
         column: Literal["command", "processes"] = "command" if worker_kind == "command" else "processes"
-        check_worker({"latency": plan.latency}, 1, column, field="latency")
+        if plan.latency:
+            check_worker([Used(plan.latency, LATENCY)], column, field="latency")
         warnings.caveats.extend(check_support(strategy, used, column))
         if layout.is_scaled:
             warnings.notes.append(
                 "New worker processes start one after another, and the time that takes is added to startup."
             )
     if worker_kind == "command":
-        used.append(used_setting("command", command))
+        used.append(used_setting(Strategy, "command", command))
         warnings.pending.extend(own_command.unpassed_settings(strategy, command, layout.worker_settings))
         warnings.notes.extend(own_command.input_warnings(command, plan.tasks))
         if plan.pace:

@@ -10,12 +10,14 @@ from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import plural, some
-from labkit.clients.worker_settings import setting
+from labkit.clients.declaration import COMMENT, EVERYWHERE, YES, Support, setting
+from labkit.clients.worker_settings import POLLING
 from labkit.compare.strategies import pika_lines
 from labkit.compare.strategies.layout import DEFAULT_QUEUE, BrokerFeatures, Layout, queue_per_worker
 from labkit.compare.strategies.priorities import QUORUM_HIGH_PRIORITY
 from labkit.compare.strategies.scaling.strategy import Autoscale as Autoscale
 from labkit.compare.strategies.strategy import RACE_ONLY, Strategy, with_settings
+from labkit.compare.strategies.support_table import HASH_EXCHANGE
 from labkit.compare.strategies.task_attributes import LONG, SHORT, quickest_class
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
@@ -61,7 +63,7 @@ class ConsumerPriorities(Strategy):
         return pika_lines.program(
             self,
             [pika_lines.declare(QUEUE, self.queue_type), *pika_lines.publish(QUEUE)],
-            [*worker, pika_lines.consume(QUEUE, self, "priority")],
+            [*worker, self._consume_line(QUEUE, "priority")],
         )
 
 
@@ -107,7 +109,7 @@ class PriorityQueue(Strategy):
                 pika_lines.declare(QUEUE, self.queue_type, arguments),
                 *pika_lines.publish(QUEUE, f"{QUORUM_HIGH_PRIORITY} if is_urgent else 0"),
             ],
-            [*pika_lines.limit(self.prefetch), pika_lines.consume(QUEUE, self)],
+            [*pika_lines.limit(self.prefetch), self._consume_line(QUEUE)],
         )
 
 
@@ -126,12 +128,14 @@ class ReservedWorkers(Strategy):
     reserved: int = setting(
         1,
         "how many workers handle only short tasks",
+        Support(code=COMMENT),
         check=functools.partial(checks.whole, least=1),
         parse=int,
-        kind="a whole number",
         example="2",
     )
-    reserved_for: str = setting("", "the task class that the reserved workers handle", example=SHORT)
+    reserved_for: str = setting(
+        "", "the task class that the reserved workers handle", EVERYWHERE, example=SHORT
+    )
 
     def _queues(self) -> list[str]:
         """Return the reserved queue and the one for all other tasks."""
@@ -179,7 +183,7 @@ class ReservedWorkers(Strategy):
             ],
             [
                 *pika_lines.limit(self.prefetch),
-                pika_lines.consume(f"{reserved} if is_reserved else {other}", self),
+                self._consume_line(f"{reserved} if is_reserved else {other}"),
             ],
         )
 
@@ -205,7 +209,7 @@ class QueuePerCustomer(Strategy):
                 *pika_lines.limit(self.prefetch),
                 "for customer in customers:",
                 f"    {pika_lines.declare(queue, self.queue_type)}",
-                f"    {pika_lines.consume(queue, self)}",
+                f"    {self._consume_line(queue)}",
             ],
         )
 
@@ -228,6 +232,8 @@ class QueuePerWorker(Strategy):
     hashing: str = setting(
         "auto",
         "where the key is hashed; 'auto' uses the consistent-hash exchange if RabbitMQ has it",
+        EVERYWHERE,
+        support_of={"exchange": HASH_EXCHANGE},
         choices=("auto", "exchange", "producer"),
     )
 
@@ -295,7 +301,7 @@ class QueuePerWorker(Strategy):
                 'channel.basic_publish("by-key", key, body)',
             ]
         return pika_lines.program(
-            self, producer, [*pika_lines.limit(self.prefetch), pika_lines.consume(OWN_QUEUE, self)]
+            self, producer, [*pika_lines.limit(self.prefetch), self._consume_line(OWN_QUEUE)]
         )
 
 
@@ -314,9 +320,9 @@ class Polling(Strategy):
     interval: float = setting(
         0.5,
         "how many seconds a worker sleeps when the queue is empty",
+        POLLING._replace(code=YES),
         check=functools.partial(checks.number, above=0, most=MAX_POLL_INTERVAL, unit="seconds"),
         parse=parse_duration,
-        kind="a duration",
         example="1",
     )
 
@@ -351,7 +357,7 @@ def _code_with_choice(strategy: Strategy, choice: str) -> str:
         f"queue = {choice}",
         *pika_lines.publish("queue"),
     ]
-    worker = [*pika_lines.limit(strategy.prefetch), pika_lines.consume(OWN_QUEUE, strategy)]
+    worker = [*pika_lines.limit(strategy.prefetch), strategy._consume_line(OWN_QUEUE)]
     return pika_lines.program(strategy, producer, worker)
 
 
@@ -387,9 +393,9 @@ class TwoChoices(Strategy):
     choices: int = setting(
         2,
         "how many random queues the producer compares",
+        EVERYWHERE,
         check=functools.partial(checks.whole, least=1),
         parse=int,
-        kind="a whole number",
         example="3",
         kw_only=True,
     )

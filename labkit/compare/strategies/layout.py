@@ -1,11 +1,13 @@
 """Describe what a strategy sets up for one workload: its queues, where each task goes, and who consumes what."""
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import groupby
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
+
+from labkit.clients.worker_settings import DEFAULTS, WorkerSettings
 
 DEFAULT_QUEUE = "tasks"
 MAX_QUEUES = 64
@@ -25,13 +27,37 @@ def queue_type_of(arguments: Mapping[str, Any], default: str) -> str:
     return str(arguments.get("x-queue-type", default))
 
 
-def true_speed(settings: Mapping[str, Any], speed: float, pace: float) -> float:
-    """Return a worker's speed at the comparison's pace. Its settings may replace both the ``speed`` and the pace."""
-    own_speed: float = settings.get("speed", speed)
-    own_pace: float = settings.get("seconds_per_dot", pace)
-    if not pace or own_pace == pace:
-        return own_speed
-    return own_speed * pace / own_pace if own_pace else math.inf
+@dataclass(frozen=True, kw_only=True)
+class PlannedSettings(WorkerSettings):
+    """The settings that a strategy gives a worker. The comparison supplies any speed or pace that isn't its own."""
+
+    has_own_speed: bool = False
+    has_own_pace: bool = False
+
+    @property
+    def chosen(self) -> dict[str, Any]:
+        """The settings that don't have their defaults, by name. A pace has no default here."""
+        chosen = {}
+        for name, default in vars(DEFAULTS).items():
+            if getattr(self, name) != default or (name == "seconds_per_dot" and self.has_own_pace):
+                chosen[name] = getattr(self, name)
+        return chosen
+
+    def speed_or(self, speed: float) -> float:
+        """Return the worker's own speed, or else the comparison's."""
+        return self.speed if self.has_own_speed else speed
+
+    def in_force(self, speed: float, pace: float) -> Self:
+        """Return the settings that the worker runs with in a comparison that has this speed and this pace."""
+        pace = self.seconds_per_dot if self.has_own_pace else pace
+        return self.derive(speed=self.speed_or(speed), seconds_per_dot=pace)
+
+    def true_speed(self, speed: float, pace: float) -> float:
+        """Return the speed at which the worker would be just as fast at the comparison's pace."""
+        speed = self.speed_or(speed)
+        if not self.has_own_pace or pace in (0, self.seconds_per_dot):
+            return speed
+        return speed * pace / self.seconds_per_dot if self.seconds_per_dot else math.inf
 
 
 class BrokerFeatures(NamedTuple):
@@ -60,7 +86,7 @@ class Role(NamedTuple):
 
     workers: list[int]
     queues: tuple[str, ...]
-    settings: Mapping[str, Any]
+    settings: PlannedSettings
 
 
 @dataclass(frozen=True)
@@ -72,7 +98,7 @@ class Layout:
     subscriptions: tuple[tuple[str, ...], ...]  # the queues of each worker
     uses_hash_exchange: bool = False  # the broker, not ``destinations``, then chooses each task's queue
     notes: tuple[str, ...] = ()  # sentences for the user, before the run and in the verdict
-    worker_settings: tuple[Mapping[str, Any], ...] = ()  # of each worker; ``checked_layout`` adds them
+    worker_settings: tuple[PlannedSettings, ...] = ()  # of each worker; ``checked_layout`` adds them
     is_chosen_live: bool = False  # ``choose_queue`` picks the queues, so ``destinations`` has only priorities
     caveats: tuple[
         str, ...
@@ -94,3 +120,8 @@ class Layout:
         parts = list(zip(self.subscriptions, self.worker_settings, strict=True))
         groups = groupby(range(len(parts)), key=parts.__getitem__)
         return [Role(list(workers), queues, settings) for (queues, settings), workers in groups]
+
+    def capacity(self, speeds: Sequence[float]) -> float:
+        """Return the seconds of work that the workers can do per second, if none of them has its own pace."""
+        team = zip(self.worker_settings, speeds, strict=True)
+        return float(sum(settings.speed_or(speed) * settings.concurrency for settings, speed in team))

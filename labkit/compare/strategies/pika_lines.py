@@ -2,29 +2,15 @@
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import Field, fields
-from typing import Any, ClassVar, Protocol
+from dataclasses import fields
+from typing import Any
 
 from labkit.base.redaction import Command, hide_url_passwords
-from labkit.compare.strategies.support_table import SETTINGS, YES
+from labkit.clients.declaration import YES, declared
+from labkit.clients.worker_settings import TeamSettings
 
 POOL_CALLBACK = "submit_to_pool"
 ROUTING_METHODS = ("queue_for", "choose_queue", "priority_for", "queue_arguments", "queues_for")
-
-
-class ShownStrategy(Protocol):
-    """What the lines depend on. ``Strategy`` imports this module, so it can't be named here."""
-
-    __dataclass_fields__: ClassVar[dict[str, Field[Any]]]
-
-    @property
-    def ack(self) -> str: ...
-    @property
-    def ack_when(self) -> str: ...
-    @property
-    def concurrency(self) -> int: ...
-    @property
-    def priorities(self) -> tuple[int, ...]: ...
 
 
 def literal(value: object) -> str:
@@ -80,21 +66,19 @@ def auto_ack(ack: str) -> str:
     return ", auto_ack=True" if ack == "automatic" else ""
 
 
-def callback(strategy: ShownStrategy) -> str:
+def callback(strategy: TeamSettings) -> str:
     """Return the name of the function that gets each message."""
     return "ack_then_work" if _acks_first(strategy) else "work"
 
 
-def consume(queue: str, strategy: ShownStrategy, priority: str = "") -> str:
+def consume(queue: str, strategy: TeamSettings, priority: str) -> str:
     """Return the line that subscribes to a queue, with the consumer priority that this expression yields."""
-    if strategy.priorities:
-        priority = "worker_priority"
     more = f', arguments={{"x-priority": {priority}}}' if priority else ""
     function = POOL_CALLBACK if strategy.concurrency > 1 else callback(strategy)
     return f"channel.basic_consume({queue}, {function}{auto_ack(strategy.ack)}{more})"
 
 
-def _acknowledgement(strategy: ShownStrategy) -> list[str]:
+def _acknowledgement(strategy: TeamSettings) -> list[str]:
     """Return the lines that acknowledge in an unusual way. Normally, ``work`` acknowledges when it has finished."""
     if strategy.ack == "forgotten":
         return ["# The bug: work() never calls basic_ack."]
@@ -108,7 +92,7 @@ def _acknowledgement(strategy: ShownStrategy) -> list[str]:
     ]
 
 
-def _pool(strategy: ShownStrategy) -> list[str]:
+def _pool(strategy: TeamSettings) -> list[str]:
     """Return the lines that process each message in a thread of a pool, and answer from the connection's thread."""
     ack = "lambda: channel.basic_ack(method.delivery_tag)"
     reject = "lambda: channel.basic_reject(method.delivery_tag, requeue=False)"
@@ -134,11 +118,11 @@ def _pool(strategy: ShownStrategy) -> list[str]:
     ]
 
 
-def _acks_first(strategy: ShownStrategy) -> bool:
+def _acks_first(strategy: TeamSettings) -> bool:
     return strategy.ack == "manual" and strategy.ack_when == "before"
 
 
-def program(strategy: ShownStrategy, producer: Sequence[str], worker: Sequence[str]) -> str:
+def program(strategy: TeamSettings, producer: Sequence[str], worker: Sequence[str]) -> str:
     """Join the producer's and the worker's lines, and add a comment about anything that they leave out."""
     shows_pool = any(POOL_CALLBACK in line for line in worker)
     callbacks = _pool(strategy) if shows_pool else _acknowledgement(strategy)
@@ -151,14 +135,14 @@ def program(strategy: ShownStrategy, producer: Sequence[str], worker: Sequence[s
     return "\n".join(lines) + "\n"
 
 
-def _omitted(strategy: ShownStrategy) -> list[str]:
+def _omitted(strategy: TeamSettings) -> list[str]:
     """Return the changed settings and the overridden methods that a strategy's code doesn't reflect."""
-    shown = {name for name, support in SETTINGS.items() if support.code is YES}
-    omitted = [
-        f"{field.name}={literal(getattr(strategy, field.name))}"
-        for field in fields(strategy)
-        if field.name not in shown and getattr(strategy, field.name) != field.default
-    ]
+    omitted = []
+    for field in fields(strategy):
+        value = getattr(strategy, field.name)
+        support = declared(type(strategy), field.name).get("support")
+        if value != field.default and (support is None or support.code is not YES):
+            omitted.append(f"{field.name}={literal(value)}")
     # The class that writes the code knows only its own methods, except that Strategy shows most of a subclass's.
     *subclasses, base = [owner for owner in type(strategy).__mro__ if "pika_code" in vars(owner)]
     author = subclasses[-1] if subclasses else base

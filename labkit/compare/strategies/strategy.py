@@ -3,7 +3,7 @@
 import difflib
 import functools
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import Field, asdict, dataclass, fields
+from dataclasses import KW_ONLY, Field, asdict, dataclass, fields
 from itertools import takewhile
 from random import Random
 from typing import Any, ClassVar, get_args
@@ -11,7 +11,20 @@ from typing import Any, ClassVar, get_args
 from labkit.base import checks
 from labkit.base.redaction import Command
 from labkit.base.words import plural, prefetch_limit
-from labkit.clients.worker_settings import TeamSettings, boolean, setting
+from labkit.clients.declaration import (
+    COMMENT,
+    EVERYWHERE,
+    REFUSED,
+    SCALED,
+    WARNED,
+    YES,
+    Control,
+    Support,
+    boolean,
+    setting,
+    threads_only,
+)
+from labkit.clients.worker_settings import MIN_POLL_INTERVAL, SPEED, TeamSettings
 from labkit.compare.strategies import parameters, pika_lines, typed_settings
 from labkit.compare.strategies.layout import (
     DEFAULT_QUEUE,
@@ -80,10 +93,6 @@ def _priorities(what: str, value: Any) -> tuple[int, ...]:
     return tuple(map(int, value))
 
 
-def _workers(what: str, value: Any) -> int | None:
-    return None if value is None else checks.whole(what, value, 1, checks.MOST_WORKERS)
-
-
 @checks.known_settings()
 @dataclass(frozen=True)
 class Strategy(TeamSettings):
@@ -96,7 +105,7 @@ class Strategy(TeamSettings):
     Attributes:
         prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
         ack: ``"manual"``, ``"automatic"`` or ``"forgotten"``. This applies to every worker, as do ``ack_when``,
-            ``on_error``, ``own_thread`` and ``reconnect``. See ``labkit.clients.TeamSettings``.
+            ``on_error``, ``own_thread`` and ``reconnect``. See ``Lab.workers``.
         concurrency: How many tasks each worker processes at the same time. ``prefetch`` isn't multiplied by it.
         queue_type: ``"classic"`` or ``"quorum"``.
         publish_first: Whether to publish all tasks before the first worker subscribes.
@@ -139,48 +148,68 @@ class Strategy(TeamSettings):
     needs: ClassVar[str] = ""  # what it reads from tasks: "key", "class" or "priority"
     controls: ClassVar[tuple[str, ...]] = ("prefetch", "ack", "queue_type")  # see ``options``
 
-    queue_type: QueueType = setting("classic", "the queue type", choices=TYPES)
-    publish_first: bool = boolean(False, "publish all tasks before the first worker starts")
+    queue_type: QueueType = setting(
+        "classic", "the queue type", EVERYWHERE, choices=TYPES, control=Control(hint="")
+    )
+    publish_first: bool = boolean(
+        False, "publish all tasks before the first worker starts", Support(model=REFUSED, code=COMMENT)
+    )
     priorities: tuple[int, ...] = setting(
         (),
         "the consumer priority of each worker",
+        threads_only(code=YES, noun="consumer priorities"),
         check=_priorities,
         parse=lambda text: tuple(map(int, text.split("/"))),
         example="10/0",
+        control=Control(
+            hint="One priority per worker, such as 10/0. Leave it empty to prefer the fastest workers."
+        ),
     )
-    confirms: bool = boolean(True, "use publisher confirms")
-    name: str = setting("", "the label in tables and charts, instead of a generated one", example="mine")
+    confirms: bool = boolean(True, "use publisher confirms", Support(model=WARNED, code=COMMENT))
+    name: str = setting(
+        "", "the label in tables and charts, instead of a generated one", EVERYWHERE, example="mine"
+    )
     workers: int | None = setting(
-        None, "the number of workers, instead of the comparison's", check=_workers, parse=int, example="4"
+        None,
+        "the number of workers, instead of the comparison's",
+        Support(code=COMMENT),
+        check=functools.partial(checks.whole, least=1, most=checks.MOST_WORKERS),
+        parse=int,
+        example="4",
     )
     speeds: tuple[float, ...] = setting(
         (),
         "one speed per worker, instead of the comparison's workers",
+        SPEED,
         check=_team,
         parse=lambda text: tuple(map(float, text.split("/"))),
         example="1/1/0.5",
     )
+    _: KW_ONLY
     loads: str = setting(
         "exact",
         "where the producer gets the loads: its own exact count, or the management API",
+        EVERYWHERE,
+        support_of={"api": Support(speed_up=REFUSED, noun="loads from the management API")},
         choices=("exact", "api"),
-        kw_only=True,
     )
     refresh: float = setting(
         0.0,
         "how many seconds the producer keeps using the same loads",
+        Support(speed_up=SCALED, code=COMMENT, noun="a refresh period", min_seconds=MIN_POLL_INTERVAL),
         check=checks.seconds,
         parse=parse_duration,
-        kind="a duration",
         example="1",
-        kw_only=True,
     )
     command: str = setting(
         "",
         "the command that starts one worker, instead of the comparison's workers",
+        Support(model=REFUSED, speed_up=WARNED, code=COMMENT, noun="your own command"),
         check=_command,
         example="python v2.py {prefetch}",
-        kw_only=True,
+        control=Control(
+            always=True, label="Own command", placeholder="optional, such as python v2.py {prefetch} {queue}"
+        ),
     )
 
     def __eq__(self, other: object) -> bool:
@@ -351,14 +380,9 @@ class Strategy(TeamSettings):
         parts = []
         for field in fields(TeamSettings)[1:]:
             value = getattr(self, field.name)
-            if value == field.default:
-                continue
-            if field.name == "ack_when":
-                parts.append(f"ack {value} work")
-            elif field.name == "concurrency":
-                parts.append(plural(value, "slot"))
-            else:
-                parts.append(_label_part(field.name, value))
+            if value != field.default:
+                describe = field.metadata["label"] or functools.partial(_label_part, field.name)
+                parts.append(describe(value))
         if self.loads == "api":
             parts.append("API loads")
         if self.refresh:
@@ -428,11 +452,14 @@ class Strategy(TeamSettings):
             queue = pika_lines.literal(DEFAULT_QUEUE)
             producer = [pika_lines.declare(queue, self.queue_type, self.queue_arguments(DEFAULT_QUEUE))]
         if is_routed or self._overrides("queues_for"):
-            worker = ["for queue in queues_for(worker):", f"    {pika_lines.consume('queue', self)}"]
+            worker = ["for queue in queues_for(worker):", f"    {self._consume_line('queue')}"]
         else:
-            worker = [pika_lines.consume(queue, self)]
+            worker = [self._consume_line(queue)]
         producer += pika_lines.publish(queue, "priority_for(task)" if self._overrides("priority_for") else "")
         return pika_lines.program(self, producer, [*pika_lines.limit(self.prefetch), *worker])
+
+    def _consume_line(self, queue: str, priority: str = "") -> str:
+        return pika_lines.consume(queue, self, "worker_priority" if self.priorities else priority)
 
     def options(self) -> list[Field[Any]]:
         """Return the settings that a form should offer for this strategy."""

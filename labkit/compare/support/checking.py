@@ -1,17 +1,18 @@
-"""Hold the settings that a strategy's workers and queues end up with against the table and the combinations."""
+"""Hold the settings that a strategy's workers and queues end up with against their support and the combinations."""
 
 import difflib
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import fields, replace
+from collections.abc import Iterable, Iterator
+from dataclasses import fields
 from itertools import groupby
 from typing import Any, NamedTuple
 
 from labkit.base.words import brief, listed
-from labkit.clients.worker_settings import WorkerSettings
+from labkit.clients.declaration import REFUSED, WARNED, Support, Treatment, declared
+from labkit.clients.worker_settings import DEFAULTS, WorkerSettings
 from labkit.compare.strategies import support_table as table
-from labkit.compare.strategies.layout import BrokerFeatures, Layout, queue_type_of
+from labkit.compare.strategies.layout import BrokerFeatures, Layout, PlannedSettings, queue_type_of
 from labkit.compare.strategies.strategy import Strategy, built_in_class
-from labkit.compare.strategies.support_table import Column, Support, Treatment
+from labkit.compare.strategies.support_table import Column
 from labkit.compare.support import combinations
 from labkit.compare.support.combinations import Consumer
 from labkit.errors import UsageError
@@ -37,34 +38,35 @@ WARNINGS: dict[Column, str] = {
     "model": "uses {}, which the model ignores because nothing fails there",
     "speed_up": "runs {}, which the speed-up doesn't apply to",
 }
-# The comparison supplies the pace, so any value that a worker has is its own.
-WORKER_DEFAULTS = {**vars(WorkerSettings()), "seconds_per_dot": None, "latency": 0.0}
 
 
 class Used(NamedTuple):
-    """A setting or a queue argument that doesn't have its default value, and its row of the table."""
+    """A setting or a queue argument that doesn't have its default value, and where it takes effect."""
 
-    name: str
     value: Any
     support: Support
-    noun: str
+    phrase: str = ""  # for a ``support`` without a noun
+
+    @property
+    def noun(self) -> str:
+        """What messages call it."""
+        return self.support.noun or self.phrase
 
 
-def used_setting(name: str, value: Any) -> Used:
-    """Look up a setting."""
-    has_own_row = isinstance(value, str) and f"{name}={value}" in table.SETTINGS
-    key = f"{name}={value}" if has_own_row else name
-    support = table.SETTINGS[key]
-    return Used(name, value, support, support.noun or f"the setting {key}")
+def used_setting(owner: type, name: str, value: Any) -> Used:
+    """Look up a setting of a strategy's class, or of ``WorkerSettings``."""
+    about = declared(owner, name)
+    if isinstance(value, str) and value in about["support_of"]:
+        return Used(value, about["support_of"][value], f"the setting {name}={value}")
+    return Used(value, about["support"], f"the setting {name}")
 
 
-def used_by_worker(settings: Mapping[str, Any], queues: int) -> Iterator[Used]:
+def used_by_worker(settings: PlannedSettings, queues: int) -> Iterator[Used]:
     """Yield what a worker with these settings and this many queues uses."""
     if queues > 1:
-        yield used_setting(table.SEVERAL_QUEUES, queues)
-    for name, value in settings.items():
-        if name in WORKER_DEFAULTS and value != WORKER_DEFAULTS[name]:
-            yield used_setting(name, value)
+        yield Used(queues, table.SEVERAL_QUEUES)
+    for name, value in settings.chosen.items():
+        yield used_setting(WorkerSettings, name, value)
 
 
 def used_by(strategy: Strategy, layout: Layout) -> Iterator[Used]:
@@ -74,13 +76,12 @@ def used_by(strategy: Strategy, layout: Layout) -> Iterator[Used]:
     built_in = built_in_class(strategy)
     for field in fields(built_in):
         value = getattr(strategy, field.name)
-        if field.name not in WORKER_DEFAULTS and value != field.default:
-            own_row = f"{built_in.title}.{field.name}"
-            yield used_setting(own_row if own_row in table.SETTINGS else field.name, value)
+        if field.name not in vars(DEFAULTS) and value != field.default:
+            yield used_setting(built_in, field.name, value)
     if layout.is_scaled:
-        yield used_setting(table.AUTOSCALE, True)
+        yield Used(True, table.SCALING)
     if layout.uses_hash_exchange:
-        yield used_setting("hashing", "exchange")
+        yield Used("exchange", table.HASH_EXCHANGE)
     for (settings, queues), _ in groupby(
         (role.settings, len(role.queues)) for role in layout.roles if role.queues
     ):
@@ -88,7 +89,7 @@ def used_by(strategy: Strategy, layout: Layout) -> Iterator[Used]:
     for arguments, _ in groupby(layout.queues.values()):
         for name, value in arguments.items():
             support = table.QUEUE_ARGUMENTS.get(name, table.UNMODELED)
-            yield Used(name, value, support, f"the queue argument {brief(name)}")
+            yield Used(value, support, f"the queue argument {brief(name)}")
 
 
 def nouns(settings: Iterable[Used], column: Column, treatment: Treatment) -> list[str]:
@@ -106,13 +107,13 @@ def check_support(
 ) -> list[str]:
     """Return a warning about the settings that this way of running ignores. UsageError for those that it refuses."""
     settings = list(settings)
-    if refused := [*nouns(settings, column, table.REFUSED), *also_refused]:
+    if refused := [*nouns(settings, column, REFUSED), *also_refused]:
         reason, advice = REFUSALS[column]
         error = strategy.impossible(reason.format(listed(refused)), do=advice)
         if column == "speed_up":
             error.field = column
         raise error
-    ignored = nouns(settings, column, table.WARNED)
+    ignored = nouns(settings, column, WARNED)
     return [warning(strategy, WARNINGS[column].format(listed(ignored)))] if ignored else []
 
 
@@ -163,25 +164,19 @@ def _consumers(strategy: Strategy, layout: Layout, broker: BrokerFeatures) -> It
     prioritized = {queue for queue, priority in layout.distinct_destinations if priority is not None}
     consumed = set().union(*(role.queues for role in layout.roles))
     roles = [(role.settings, role.queues) for role in layout.roles]
-    roles.append(({}, tuple(queue for queue in layout.queues if queue not in consumed)))
+    roles.append((PlannedSettings(), tuple(queue for queue in layout.queues if queue not in consumed)))
     pairs = (
-        (
-            settings,
-            (settings.get("queue_settings") or {}).get(queue, {}),
-            layout.queues[queue],
-            queue in prioritized,
-        )
+        (settings.on_queue(queue), layout.queues[queue], queue in prioritized)
         for settings, queues in roles
         for queue in queues
     )
     # Thousands of queues or workers in a row are usually alike.
-    for (settings, own_settings, arguments, has_priorities), _ in groupby(pairs):
-        worker = replace(WorkerSettings(**settings), **own_settings)
+    for (worker, arguments, has_priorities), _ in groupby(pairs):
         queue_type = queue_type_of(arguments, strategy.queue_type)
         yield Consumer(strategy, broker, worker, arguments, queue_type, has_priorities)
 
 
-def check_worker(settings: Mapping[str, Any], queues: int, column: Column, field: str = "") -> None:
+def check_worker(settings: Iterable[Used], column: Column, field: str = "") -> None:
     """Raise UsageError if a process or a command can't have these settings."""
-    if refused := nouns(used_by_worker(settings, queues), column, table.REFUSED):
+    if refused := nouns(settings, column, REFUSED):
         raise UsageError(f"Only worker threads support {listed(refused)}.", do=USE_THREADS, field=field)

@@ -27,15 +27,6 @@ class Consumer(NamedTuple):
     has_message_priorities: bool
 
     @property
-    def polls(self) -> bool:
-        return self.worker.poll_interval is not None
-
-    @property
-    def holds_tasks(self) -> bool:
-        """True if the worker answers for a task only when it has finished or failed."""
-        return (self.worker.ack, self.worker.ack_when) == ("manual", "after")
-
-    @property
     def is_single_active(self) -> bool:
         return bool(self.arguments.get("x-single-active-consumer"))
 
@@ -59,12 +50,12 @@ class Combination(NamedTuple):
 
 IMPOSSIBLE = (
     Combination(
-        lambda consumer: consumer.polls and consumer.worker.prefetch is not None,
+        lambda consumer: consumer.worker.polls and consumer.worker.prefetch is not None,
         "sets a prefetch count, which doesn't apply to basic_get",
         "Leave out prefetch.",
     ),
     Combination(
-        lambda consumer: consumer.polls and consumer.is_single_active,
+        lambda consumer: consumer.worker.polls and consumer.is_single_active,
         "combines polling with a single active consumer, but a worker that polls isn't a consumer",
         "Use only one of the two.",
     ),
@@ -111,11 +102,11 @@ INEFFECTIVE = (
         "sets ack_when, which has no effect without ack=manual",
     ),
     Combination(
-        lambda consumer: consumer.worker.on_error != "reject" and not consumer.holds_tasks,
+        lambda consumer: consumer.worker.on_error != "reject" and not consumer.worker.holds_tasks,
         "sets on_error, which has no effect unless a worker acknowledges after the work",
     ),
     Combination(
-        lambda consumer: consumer.worker.retries is not None and not consumer.holds_tasks,
+        lambda consumer: consumer.worker.retries is not None and not consumer.worker.holds_tasks,
         "sets retries, which have no effect unless a worker acknowledges after the work",
     ),
     Combination(
@@ -202,7 +193,7 @@ NOT_MODELED = (
     ),
     # The API stops counting a task when it is acknowledged, and the model when it is finished.
     Combination(
-        lambda consumer: consumer.strategy.loads == "api" and not consumer.holds_tasks,
+        lambda consumer: consumer.strategy.loads == "api" and not consumer.worker.holds_tasks,
         "loads=api with tasks that aren't acknowledged when they finish",
     ),
 )

@@ -5,9 +5,10 @@ from dataclasses import fields
 from typing import Any
 
 from labkit.base.words import brief, plural
+from labkit.clients.worker_settings import DEFAULTS
 from labkit.compare.strategies.layout import Layout, queue_type_of
 from labkit.compare.strategies.strategy import Strategy, built_in_class
-from labkit.compare.support.checking import WORKER_DEFAULTS, warning
+from labkit.compare.support.checking import warning
 
 
 def lost_settings(strategy: Strategy, layout: Layout, speeds: Sequence[float]) -> list[str]:
@@ -38,11 +39,9 @@ def _replaced_settings(strategy: Strategy, layout: Layout, speeds: Sequence[floa
     for worker, (queues, settings) in enumerate(
         zip(layout.subscriptions, layout.worker_settings, strict=True)
     ):
-        per_queue = settings.get("queue_settings") or {}
-        own_settings = [per_queue.get(queue, {}) for queue in queues]
-        in_force = {"speed": speeds[worker], **settings}
+        in_force = settings.derive(speed=settings.speed_or(speeds[worker]))
         for name, value in _given_settings(strategy, worker, speeds).items():
-            values = (own.get(name, in_force.get(name)) for own in own_settings)
+            values = (getattr(in_force.on_queue(queue), name) for queue in queues)
             is_kept[name] = is_kept.get(name, False) or value in values
     for name, kept in is_kept.items():
         if not kept:
@@ -54,4 +53,4 @@ def _given_settings(strategy: Strategy, worker: int, speeds: Sequence[float]) ->
     settings = strategy.team_settings() | built_in_class(strategy).settings_for(strategy, worker, speeds)
     if strategy.speeds:
         settings["speed"] = speeds[worker]
-    return {name: value for name, value in settings.items() if value != WORKER_DEFAULTS[name]}
+    return {name: value for name, value in settings.items() if value != getattr(DEFAULTS, name)}

@@ -39,7 +39,7 @@ def speed_up_in(text):
 
 def test_the_polling_interval_is_scaled_and_the_strategy_keeps_its_own():
     (entry,) = plan_comparison(["polling,interval=2"], [100], speed_up=50).entries
-    assert entry.worker_settings(0, entry.speeds)["poll_interval"] == 0.04
+    assert entry.worker_settings(0, entry.speeds).poll_interval == 0.04
     assert entry.strategy.settings()["interval"] == 2
     assert "2 s" in entry.strategy.label
 
@@ -48,7 +48,7 @@ def test_the_settings_of_a_subclass_are_scaled():
     strategy = with_settings({"poll_interval": 1, "seconds_per_dot": 0.5, "crash_in": 20})
     (entry,) = plan_comparison([strategy], [100], speed_up=10).entries
     settings = entry.worker_settings(1, entry.speeds)
-    assert (settings["poll_interval"], settings["seconds_per_dot"], settings["crash_in"]) == (0.1, 0.05, 20)
+    assert (settings.poll_interval, settings.seconds_per_dot, settings.crash_in) == (0.1, 0.05, 20)
 
 
 @pytest.mark.parametrize(("speed_up", "milliseconds"), [(7, 85_714), (0.5, 1_200_000)])

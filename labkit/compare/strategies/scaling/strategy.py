@@ -8,10 +8,11 @@ from typing import Any
 
 from labkit.base import checks
 from labkit.base.words import plural
-from labkit.clients.worker_settings import setting
+from labkit.clients.declaration import COMMENT, Control, Support, setting
 from labkit.compare.strategies import pika_lines
 from labkit.compare.strategies.layout import DEFAULT_QUEUE, BrokerFeatures, Layout
 from labkit.compare.strategies.strategy import Strategy
+from labkit.compare.strategies.support_table import SCALING
 from labkit.errors import UsageError
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
@@ -30,28 +31,20 @@ def _at_least(least: float, what: str, value: Any, *, most: float | None = None,
     return checks.number(what, value, most=most, unit=unit)
 
 
-def _timer(default: float, explanation: str, example: str, least: float = 0.0) -> Any:
+def _timer(
+    default: float, explanation: str, example: str, least: float = 0.0, support: Support = SCALING
+) -> Any:
     check = partial(_at_least, least, most=MAX_SECONDS, unit="seconds")
-    return setting(
-        default,
-        explanation,
-        check=check,
-        parse=parse_duration,
-        kind="a duration",
-        example=example,
-        kw_only=True,
-    )
+    return setting(default, explanation, support, check=check, parse=parse_duration, example=example)
 
 
 def _count(default: int, explanation: str, example: str, least: int) -> Any:
     check = partial(checks.whole, least=least, most=checks.MOST_WORKERS)
-    return setting(
-        default, explanation, check=check, parse=int, kind="a whole number", example=example, kw_only=True
-    )
+    return setting(default, explanation, SCALING, check=check, parse=int, example=example)
 
 
 @checks.known_settings()
-@dataclass(frozen=True, eq=False)
+@dataclass(frozen=True, eq=False, kw_only=True)
 class Autoscale(Strategy):
     """A scaler polls the management API, and starts or removes workers to match the length of one shared queue.
 
@@ -67,20 +60,22 @@ class Autoscale(Strategy):
     target: float = setting(
         1.0,
         "how many messages the scaler allows per worker",
+        SCALING,
         check=partial(_at_least, MIN_TARGET, unit="messages per worker"),
         parse=float,
-        kind="a number",
         example="5",
-        kw_only=True,
     )
     metric: str = setting(
         "total",
         "what the scaler counts: 'total' is ready and unacknowledged messages",
+        SCALING,
         choices=("total", "ready"),
-        kw_only=True,
+        control=Control(hint="“total” counts ready and unacknowledged messages."),
     )
     interval: float = _timer(0.5, "how many seconds pass between polls of the API", "1", least=MIN_INTERVAL)
-    startup: float = _timer(1.0, "how many seconds a new worker takes to start", "2")
+    startup: float = _timer(
+        1.0, "how many seconds a new worker takes to start", "2", support=SCALING._replace(code=COMMENT)
+    )
     cooldown: float = _timer(1.0, "how many seconds the scaler waits before it scales down", "5")
     grace: float = _timer(30.0, "how many seconds a removed worker gets to finish its task", "5")
 
@@ -171,7 +166,7 @@ class Autoscale(Strategy):
         return pika_lines.program(
             self,
             [pika_lines.declare(queue, self.queue_type), *pika_lines.publish(queue)],
-            [*pika_lines.limit(self.prefetch), pika_lines.consume(queue, self), "", *scaler],
+            [*pika_lines.limit(self.prefetch), self._consume_line(queue), "", *scaler],
         )
 
 
@@ -182,7 +177,7 @@ def likely_team(strategy: Strategy, layout: Layout) -> Layout:
     first = layout.worker_settings[0]
     size = max(1, strategy.min_workers)
     # Without a prefetch limit, the first workers take the whole backlog.
-    if first.get("poll_interval") or (first["prefetch"] is not None and first["ack"] != "automatic"):
+    if first.poll_interval or (first.prefetch is not None and first.ack != "automatic"):
         size = max(size, math.ceil(len(layout.destinations) / strategy.target))
     return replace(
         layout, subscriptions=layout.subscriptions[:size], worker_settings=layout.worker_settings[:size]
