@@ -13,6 +13,7 @@ from support.commands.command_line import labkit_here
 from support.commands.terminal import labkit
 
 from labkit import compare
+from labkit.commands.compare import compare_command
 from labkit.commands.compare.fault_option import parse_faults
 from labkit.commands.shared import arguments
 from labkit.compare import SCENARIOS, STRATEGIES, Fault
@@ -59,14 +60,13 @@ def planned(monkeypatch, capsys):
 
     def run(*options):
         plans = []
-        plan_comparison = compare.plan_comparison
 
-        def record(**given):
-            plans.append(plan_comparison(**given))
+        def record(setup):
+            plans.append(compare.plan_comparison(setup))
             return plans[0]
 
         with monkeypatch.context() as patch:
-            patch.setattr(compare, "plan_comparison", record)
+            patch.setattr(compare_command, "plan_comparison", record)
             labkit_here("compare", *map(str, options))
         printed = capsys.readouterr()
         assert NEEDS_BROKER in printed.err
@@ -164,9 +164,9 @@ def test_a_sped_up_comparison_is_announced_in_the_workloads_own_units(planned):
 
 @pytest.mark.parametrize(("error", "status"), [(UsageError, 2), (WaitTimeoutError, 1)])
 def test_once_the_broker_runs_only_a_refused_argument_exits_with_2(monkeypatch, error, status):
-    lab = SimpleNamespace(compare=Mock(side_effect=error("It didn't work.")))
+    monkeypatch.setattr(compare_command, "run_comparison", Mock(side_effect=error("It didn't work.")))
     monkeypatch.setattr(arguments, "broker_meanwhile", lambda **_: contextlib.nullcontext())
-    monkeypatch.setattr("labkit.lab.Lab", lambda *_, **__: contextlib.nullcontext(lab))
+    monkeypatch.setattr("labkit.lab.Lab", lambda *_, **__: contextlib.nullcontext())
     assert labkit_here("compare") == status
 
 
