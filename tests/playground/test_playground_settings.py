@@ -166,7 +166,7 @@ def test_a_files_speedup_reaches_the_timers_and_the_verdict(tmp_path):
     assert plan.speed_up == 20
     assert [task.cost * plan.pace for task in plan.tasks] == pytest.approx([1, 0.5])
     assert [task.delay for task in plan.tasks] == pytest.approx([0, 2])
-    assert plan.entries[0].worker_settings(0, settings.speeds)["poll_interval"] == pytest.approx(0.1)
+    assert plan.entries[0].worker_settings(0, settings.speeds).poll_interval == pytest.approx(0.1)
     assert (plan.latency, plan.faults[0].after) == pytest.approx((0.01, 1.5))
     assert "speed_up=20" in settings.code()
     assert "faster" not in settings.code()

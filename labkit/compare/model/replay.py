@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from labkit.clients.worker_settings import WorkerSettings
+from labkit.clients.recorded_setup import setup_of
 from labkit.compare.model.dispatch import BROKER_DELAY, dispatch
 from labkit.compare.model.routing import Router
 from labkit.compare.model.topology import ModelTopology
@@ -13,7 +13,6 @@ from labkit.compare.strategies.layout import ROUTING_SEED, Layout
 from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.support.checking import check_model
 from labkit.ledger.roster import Roster
-from labkit.ledger.worker_setup import setup_of
 from labkit.results.one_run.simulated import Replayed, SimulatedRun, SimulatedWorkload
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.run_facts.conditions import Conditions
@@ -56,18 +55,12 @@ def simulated_result(
     conditions: Conditions,
 ) -> Result:
     """Return a replay's result. ``speeds`` is by worker name, and ``conditions`` describe the comparison."""
-    defaults = {
-        **vars(WorkerSettings()),
-        "seconds_per_dot": workload.pace,
-        "latency": conditions.latency,
-    }
     roster = Roster()
     for name, queues, settings in zip(speeds, layout.subscriptions, layout.worker_settings, strict=True):
         # As in a race, a worker without a queue isn't started.
         if queues:
-            roster.enroll(
-                setup_of(name, "simulated", queues, {**defaults, "speed": speeds[name], **settings}), 0.0
-            )
+            in_force = settings.in_force(speeds[name], workload.pace)
+            roster.enroll(setup_of(name, "simulated", queues, in_force, conditions.latency), 0.0)
     conditions = replace(
         conditions,
         compared=True,

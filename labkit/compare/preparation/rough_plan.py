@@ -123,10 +123,7 @@ def _tasks_at(workload: RecordedWorkload, positions: list[int]) -> RecordedWorkl
 
 def _max_rate(entry: Entry) -> float:
     """Return an upper bound on the seconds of work that a strategy's workers do per second."""
-    rate = 0.0
-    for settings, speed in zip(entry.layout.worker_settings, entry.speeds, strict=True):
-        # With a pace of its own, a worker doesn't follow the file's durations.
-        if "seconds_per_dot" in settings:
-            return math.inf
-        rate += settings.get("speed", speed) * settings["concurrency"]
-    return rate
+    # With a pace of its own, a worker doesn't follow the file's durations.
+    if any(settings.has_own_pace for settings in entry.layout.worker_settings):
+        return math.inf
+    return entry.layout.capacity(entry.speeds)

@@ -76,9 +76,9 @@ def simulate_setup(setup: ComparisonSetup, seed: int, warm_up: int = 0, *, is_po
             conditions = Conditions(focus=setup.focus, latency=setup.latency, notes=tuple(notes))
             results.append(simulated_result(strategy, layout, speeds, workload, replayed, conditions))
             continue
-        slots = [settings["concurrency"] for settings in layout.worker_settings]
+        slots = [settings.concurrency for settings in layout.worker_settings]
         own_speeds = [
-            settings.get("speed", speed) * (setup.pace / (settings.get("seconds_per_dot") or setup.pace))
+            settings.true_speed(speed, setup.pace) if settings.seconds_per_dot else settings.speed_or(speed)
             for settings, speed in zip(layout.worker_settings, team, strict=True)
         ]
         capacity = tuple(slot_speeds(own_speeds, slots))

@@ -245,7 +245,7 @@ def _design_drawbacks(layout: Layout) -> Iterator[str]:
     if len(layout.queues) >= MANY_QUEUES:
         yield f"It needs {len(layout.queues):,} queues."
     settings = [role.settings for role in layout.roles if role.queues]
-    if any(own["ack"] == "automatic" or own["ack_when"] == "before" for own in settings):
+    if any(own.ack == "automatic" or own.ack_when == "before" for own in settings):
         yield LOSES_TASKS
     yield _delivery_drawback(layout)
 
@@ -253,15 +253,12 @@ def _design_drawbacks(layout: Layout) -> Iterator[str]:
 def _delivery_drawback(layout: Layout) -> str:
     most_held = 0.0  # beyond a worker's slots
     for _, queues, settings in layout.roles:
-        if queues and settings.get("poll_interval") is not None:
-            return (
-                f"A task can wait up to {duration(settings['poll_interval'])} for an idle worker's next poll."
-            )
-        overrides = settings.get("queue_settings") or {}
-        limits = [overrides.get(queue, {}).get("prefetch", settings["prefetch"]) for queue in queues]
-        if queues and (None in limits or settings["ack"] == "automatic"):
+        if queues and settings.poll_interval is not None:
+            return f"A task can wait up to {duration(settings.poll_interval)} for an idle worker's next poll."
+        limits = [settings.on_queue(queue).prefetch or 0 for queue in queues]
+        if queues and (0 in limits or settings.ack == "automatic"):
             return "Without a prefetch limit, a backlog piles up in the workers, where a new worker can't get at it."
-        running = 0 if settings["ack_when"] == "before" else settings["concurrency"]
+        running = 0 if settings.ack_when == "before" else settings.concurrency
         most_held = max(most_held, sum(limits) - running)
     if most_held > 0:
         return (
@@ -352,8 +349,8 @@ def _consumer_timeout(plan: Findings) -> Iterator[str]:
     best = plan.recommended
     replayed = best.replayed
     settings = best.layout.worker_settings
-    is_manual = np.array([own["ack"] == "manual" for own in settings])[replayed.workers]
-    acks_early = np.array([own["ack_when"] == "before" for own in settings])[replayed.workers]
+    is_manual = np.array([own.ack == "manual" for own in settings])[replayed.workers]
+    acks_early = np.array([own.ack_when == "before" for own in settings])[replayed.workers]
     held = np.where(acks_early, replayed.started, replayed.finished) - replayed.delivered
     too_long = int((is_manual & (held > DEFAULT_CONSUMER_TIMEOUT)).sum())
     if too_long:

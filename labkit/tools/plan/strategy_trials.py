@@ -191,7 +191,7 @@ class StrategyTrials(Trials[StrategyTrial | None]):
 
     def _trial_of(self, layout: Layout, replayed: Replayed) -> StrategyTrial:
         measures = self._measure(replayed, waits_of(replayed, self._workload.arrivals))
-        slots = sum(settings["concurrency"] for settings in layout.worker_settings)
+        slots = sum(settings.concurrency for settings in layout.worker_settings)
         return StrategyTrial(
             workers=len(layout.subscriptions),
             slots=slots,
@@ -218,10 +218,10 @@ def _complexity(layout: Layout) -> tuple[int, ...]:
     return (
         len(layout.queues) > 1,
         any(layout.queues.values()) or any(place.priority for place in layout.distinct_destinations),
-        any(own.get("poll_interval") is not None for own in settings),
-        any(own["ack"] != "manual" or own["ack_when"] != "after" for own in settings),
-        any(own["prefetch"] is None for own in settings),
-        any(own.get("priority") is not None or own.get("queue_settings") for own in settings),
+        any(own.polls for own in settings),
+        any(not own.holds_tasks for own in settings),
+        any(own.prefetch is None for own in settings),
+        any(own.priority is not None or own.queue_settings for own in settings),
         len(layout.queues),
-        max(own["prefetch"] or 0 for own in settings),
+        max(own.prefetch or 0 for own in settings),
     )

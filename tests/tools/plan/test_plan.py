@@ -15,7 +15,7 @@ from labkit import charts, tasks
 from labkit.commands import cli
 from labkit.compare import Comparison, Result
 from labkit.errors import UsageError
-from labkit.experiments.workspace import Workspace
+from labkit.experiments.experiment import Experiment
 from labkit.plan import Target, check, plan
 from labkit.results.one_run.run import Run
 from labkit.setup import bootstrap
@@ -263,12 +263,13 @@ def test_the_model_agrees_with_a_recorded_run_on_a_real_broker(hourly, prefetch,
 def test_a_check_on_a_busy_computer_says_how_much_longer_the_tasks_took(lab, hourly, monkeypatch):
     """The workers here are slower than planned, as on a computer that is busy with something else."""
     made = plan(tasks.read(hourly), speeds=[1, 1, 1, 0.5], prefetch=[1])
-    start_workers = Workspace.workers
+    add_workers = Experiment.add_workers
 
-    def start_slow_workers(*args, seconds_per_dot, **settings):
-        return start_workers(*args, seconds_per_dot=1.7 * seconds_per_dot, **settings)
+    def add_slow_workers(experiment, queue, team, **arguments):
+        slow = [replace(settings, seconds_per_dot=1.7 * settings.seconds_per_dot) for settings in team]
+        return add_workers(experiment, queue, slow, **arguments)
 
-    monkeypatch.setattr(Workspace, "workers", start_slow_workers)
+    monkeypatch.setattr(Experiment, "add_workers", add_slow_workers)
     checked = check(made, lab, seconds=3)
     assert checked.model_95 > 1.5 * checked.planned_95
     assert checked.broker_95 > 1.5 * checked.planned_95
