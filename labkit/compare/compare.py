@@ -10,7 +10,7 @@ from labkit.compare.arguments import checked_setup
 from labkit.compare.fault_injection.fault_clock import check_broker_fault
 from labkit.compare.preparation.planning import ANNOUNCED_FROM, ComparisonPlan, plan_comparison
 from labkit.compare.racing.race import Race, RaceHost, RaceObserver
-from labkit.compare.racing.worker_kinds import WorkerKind, check_plan
+from labkit.compare.racing.worker_kinds import WorkerKind, check_plan, warning_sentences
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.setup import ComparisonSetup
 from labkit.compare.strategies.layout import BrokerFeatures
@@ -86,9 +86,9 @@ def run_comparison(
     plan = plan_comparison(
         setup, broker, "a custom view can follow only one run at a time" if needs_turns else ""
     )
-    warnings = check_plan(plan, setup.worker_kind, setup.command)
+    warnings = check_plan(plan)
     for strategy in setup.strategies:
-        if strategy.command or setup.worker_kind == "command":
+        if setup.kind_of(strategy) == "command":
             command_line(split_words(strategy.command or setup.command), ())  # refuses a missing program
     if setup.worker_kind == "threads":
         check_room(max(len(entry.speeds) for entry in plan.entries), plan.latency)
@@ -96,7 +96,7 @@ def run_comparison(
         check_broker_fault(workspace, fault.kind)
     if plan.races and setup.in_turn is None:
         plan = _within_connection_limit(plan, workspace)
-    for warning in warnings:
+    for warning in warning_sentences(plan, warnings):
         on_progress(warning)
     if plan.shortage:
         on_progress(plan.shortage)
@@ -104,7 +104,7 @@ def run_comparison(
         on_progress(f"{plan} {_model_offer(plan)}")
     elif plan.seconds >= ANNOUNCED_FROM:
         on_progress(str(plan))
-    rounds = [Race(workspace, plan, observers).run() for _ in range(plan.repeat)]
+    rounds = [Race(workspace, plan, warnings, observers).run() for _ in range(plan.repeat)]
     return Comparison(tuple(max(results, key=_rank) for results in zip(*rounds, strict=True)))
 
 

@@ -63,6 +63,10 @@ class ComparisonSetup:
         restart_numbering()
         return tasks
 
+    def kind_of(self, strategy: Strategy) -> str:
+        """Return the kind of worker that this strategy runs. Its own command takes precedence."""
+        return "command" if strategy.command else self.worker_kind
+
     def for_model(self) -> ComparisonSetup:
         """Return the same comparison for the model, without the choices that only apply to a race."""
         return replace(self, simulated=True, in_turn=None, speed_up=1.0, repeat=1)

@@ -10,7 +10,7 @@ from labkit.base.redaction import Command
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.arguments import MAX_LATENCY, checked_setup
 from labkit.compare.preparation.rough_plan import RoughPlan, rough_plan
-from labkit.compare.racing.worker_kinds import check_kind, check_plan, fault_refusal
+from labkit.compare.racing.worker_kinds import check_kind, check_plan, fault_refusal, warning_sentences
 from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
 from labkit.compare.setup import ComparisonSetup
 from labkit.compare.strategies.layout import BrokerFeatures
@@ -300,7 +300,7 @@ class Settings:
         """Return a sentence about each setting that won't take effect. Raise UsageError if the plan can't run."""
         with self._naming_the_setting():
             # The banner already says that a command's pace is only an assumption.
-            return check_plan(replace(plan, pace=0.0), plan.worker_kind, plan.command)
+            return warning_sentences(plan, check_plan(replace(plan, pace=0.0)))
 
     def outline(self) -> ComparisonPlan | RoughPlan:
         """Return the plan, or only a rough one for a large file. It may be too long to race.

@@ -17,7 +17,7 @@ from labkit.clients.declaration import Support
 from labkit.clients.worker_settings import WorkerSettings, options
 from labkit.compare import Fault, simulate, study
 from labkit.compare.racing.own_command import UNSEEN_STARTS, command_words, early_acks, mismatches
-from labkit.compare.racing.worker_kinds import check_plan
+from labkit.compare.racing.worker_kinds import check_plan, warning_sentences
 from labkit.compare.strategies.strategy import (
     UndefinedStrategy,
     _label_part,
@@ -42,7 +42,8 @@ def custom(per_worker=lambda worker: {}, arguments=None, **settings):
 
 
 def warnings_of(strategy, kind="threads", command="", workload=(1, 2), **arguments):
-    return check_plan(plan_for([strategy], workload, **arguments), kind, command)
+    plan = plan_for([strategy], workload, worker_kind=kind, command=command, **arguments)
+    return warning_sentences(plan, check_plan(plan))
 
 
 def test_every_setting_says_where_it_takes_effect():
@@ -107,9 +108,8 @@ def test_a_setting_without_effect_gets_one_warning(strategy, name):
 
 
 def test_the_usual_strategies_get_no_warning():
-    assert (
-        check_plan(plan_for(["round-robin", "prefetch", "polling", "two-choices"], [1, 2]), "threads") == []
-    )
+    plan = plan_for(["round-robin", "prefetch", "polling", "two-choices"], [1, 2])
+    assert warning_sentences(plan, check_plan(plan)) == []
 
 
 def test_a_worker_that_joins_is_checked_before_the_run():

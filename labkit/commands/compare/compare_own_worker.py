@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from labkit.errors import UsageError
 lazy from labkit.compare import ComparisonPlan
-lazy from labkit.compare.racing.worker_kinds import check_plan
+lazy from labkit.compare.racing.worker_kinds import check_plan, warning_sentences
 lazy from labkit.compare.setup import ComparisonSetup
 lazy from labkit.tasks.patterns import pattern_of
 lazy from labkit.tasks.poisson_arrivals import POISSON
@@ -35,7 +35,7 @@ def warnings(plan: ComparisonPlan) -> list[str]:
     """Return a sentence about each setting that won't take effect. Raise UsageError if the plan can't run."""
     try:
         # ``pace_notice`` covers the pace.
-        return check_plan(replace(plan, pace=0.0), plan.worker_kind, plan.command)
+        return warning_sentences(plan, check_plan(replace(plan, pace=0.0)))
     except UsageError as error:
         if error.field == "latency":
             error.do = "To run your own command, use --latency 0."

@@ -44,6 +44,7 @@ class ComparisonPlan:
     All numbers already take ``speed_up`` into account, while ``description`` uses the workload's own units.
 
     Attributes:
+        setup: What was asked for.
         entries: Each strategy with its queues, its workers and its estimated time.
         tasks: The tasks that every strategy gets.
         pace: How long one dot takes, in seconds.
@@ -54,9 +55,9 @@ class ComparisonPlan:
         shortage: A sentence that says so if there are far too few workers to keep up. Otherwise, it is empty.
         is_random: Whether the tasks were drawn at random, so that another seed would give different ones.
         overhead: The seconds that the predictions add to each delivery, including its acknowledgement.
-        worker_kind, command, loads, timeout: As for ``Lab.compare``.
     """
 
+    setup: ComparisonSetup
     entries: tuple[Entry, ...]
     tasks: list[Task]
     pace: float
@@ -75,10 +76,6 @@ class ComparisonPlan:
     shortage: str
     is_random: bool
     overhead: float
-    worker_kind: str
-    command: str
-    loads: bool
-    timeout: float | None
 
     @property
     def is_too_long(self) -> bool:
@@ -197,6 +194,7 @@ def plan_comparison(
         notes.append("The comparison's workers aren't used, because every strategy scales its own.")
     reason = _reason_for_turns(setup, obstacle or fault_obstacle(faults), tasks, entries)
     return ComparisonPlan(
+        setup=setup,
         entries=tuple(entries),
         tasks=tasks,
         pace=setup.pace / speed_up,
@@ -215,10 +213,6 @@ def plan_comparison(
         shortage=shortage(workload, [(entry.layout, entry.speeds) for entry in entries]),
         is_random=pattern is not None and pattern.is_random,
         overhead=setup.overhead,
-        worker_kind=setup.worker_kind,
-        command=setup.command,
-        loads=setup.loads,
-        timeout=setup.timeout,
     )
 
 

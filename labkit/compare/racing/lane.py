@@ -9,13 +9,12 @@ from labkit.base.machine_load import LoadWatch
 from labkit.clients.producer import Route
 from labkit.compare.fault_injection.lane_faults import LaneInjector
 from labkit.compare.preparation import timers
-from labkit.compare.preparation.entry import Entry
 from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing.lane_team import LaneTeam
 from labkit.compare.racing.load_routing import LoadRouter
 from labkit.compare.racing.measurement import planned_conditions
 from labkit.compare.racing.own_command import UNSEEN_STARTS, early_acks, mismatches
-from labkit.compare.racing.worker_kinds import check_entry
+from labkit.compare.racing.worker_kinds import Warnings
 from labkit.compare.strategies.scaling.scaler import Scaler
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.scaling.team import ScaledTeam
@@ -48,7 +47,8 @@ class Lane:
     _team: LaneTeam
     _injector: LaneInjector
 
-    def __init__(self, number: int, entry: Entry, plan: ComparisonPlan) -> None:
+    def __init__(self, number: int, plan: ComparisonPlan, warnings: Warnings) -> None:
+        entry = plan.entries[number - 1]
         self.number = number
         self.strategy = entry.strategy
         self.result: Result | None = None
@@ -57,13 +57,16 @@ class Lane:
         self.faults: list[Fault] = []  # those that have been injected
         self._entry = entry
         self._plan = plan
-        self._timeout = EXTRA_RUN_TIME + 3 * entry.seconds if plan.timeout is None else plan.timeout
+        timeout = plan.setup.timeout
+        self._timeout = EXTRA_RUN_TIME + 3 * entry.seconds if timeout is None else timeout
         self._pace = plan.pace
+        if self.strategy.command and plan.setup.worker_kind != "command":
+            self._pace = 0.0  # the plan's is that of the other lanes' workers
         self._publishing: dict[str, Any] = {}  # the producer's settings
         self._router: LoadRouter | None = None
         self._scaler: Scaler | None = None
-        self._notes = list(plan.notes)
-        self._caveats: list[str] = []
+        self._notes = [*plan.notes, *warnings.notes]
+        self._caveats = list(warnings.caveats)
         self._load = LoadWatch()
 
     # --- the run -----------------------------------------------------------------------------
@@ -71,15 +74,9 @@ class Lane:
     @contextlib.contextmanager
     def opened(self, parent: Workspace) -> Iterator[LaneInjector]:
         """Open a workspace for this lane alone, and yield what injects faults into it."""
-        plan = self._plan
-        warnings = check_entry(self._entry, plan, plan.worker_kind, plan.command)
-        self._notes += warnings.notes
-        self._caveats += warnings.caveats
-        if self.strategy.command and plan.worker_kind != "command":
-            self._pace = 0.0  # the plan's is that of the other lanes' workers
-        workspace = parent.lane(tapped=plan.worker_kind != "threads" or bool(self.strategy.command))
+        workspace = parent.lane(tapped=self._plan.setup.kind_of(self.strategy) != "threads")
         with contextlib.closing(workspace):
-            self._team = LaneTeam(workspace, self._entry, plan)
+            self._team = LaneTeam(workspace, self._entry, self._plan)
             self._injector = LaneInjector(workspace, self._team.names, self._add_worker, self.has_work_left)
             self._team.route = self._injector.route
             self.faults = self._injector.faults
@@ -134,7 +131,7 @@ class Lane:
         # There is no telling how long a command takes, so it may go on for as long as tasks keep finishing.
         # The same goes for a scaler, whose team the estimate can't foresee.
         is_open_ended = (self._team.kind == "command" and not self._pace) or self._scaler is not None
-        timeout = self._plan.timeout if is_open_ended else self._timeout
+        timeout = self._plan.setup.timeout if is_open_ended else self._timeout
         try:
             with self._load:
                 run = self.workspace.finish(self.strategy.label, timeout)
@@ -242,7 +239,7 @@ class Lane:
         (queue,) = self._team.queues.names.values()
         team = ScaledTeam(workspace, strategy, self._team.names, lambda worker: self._team.start([worker]))
         self._scaler = Scaler(workspace, strategy, queue, team, len(self._plan.tasks), self.has_work_left)
-        workspace.experiment.supervise(self._scaler, loads=self._plan.loads)
+        workspace.experiment.supervise(self._scaler, loads=self._plan.setup.loads)
 
     def _start_team(self) -> None:
         workers = range(len(self._entry.layout.subscriptions))

@@ -33,8 +33,8 @@ class LaneTeam:
     """
 
     def __init__(self, workspace: Workspace, entry: Entry, plan: ComparisonPlan) -> None:
-        self.kind = "command" if entry.strategy.command else plan.worker_kind
-        self.command = Command(entry.strategy.command or plan.command)
+        self.kind = plan.setup.kind_of(entry.strategy)
+        self.command = Command(entry.strategy.command or plan.setup.command)
         self.names = list(entry.names)
         self.speeds = list(entry.speeds)
         self.planned: dict[str, PlannedSettings] = {}
@@ -76,7 +76,7 @@ class LaneTeam:
         team = [prepared.in_force(self.speeds[worker], self._plan.pace) for worker in workers]
         self.planned |= dict.fromkeys(names, settings)
         experiment = self._workspace.experiment
-        loads = self._plan.loads
+        loads = self._plan.setup.loads
         waiting: dict[str, Any] = {"timeout": CONSUMERS_TIMEOUT, "parameters": None}
         if self.kind == "threads":
             experiment.add_workers(

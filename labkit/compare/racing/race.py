@@ -11,6 +11,7 @@ from labkit.base.progress import waiting
 from labkit.compare.fault_injection.fault_clock import FaultClock, nothing_running
 from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing.lane import Lane
+from labkit.compare.racing.worker_kinds import Warnings
 from labkit.errors import CancelledError, WaitTimeoutError
 from labkit.experiments.workspace import Workspace
 from labkit.results.ranking.strategy_result import Result
@@ -53,11 +54,17 @@ class Race:
         clock: What injects faults into the lanes that are running, or None before the first lane begins.
     """
 
-    def __init__(self, workspace: Workspace, plan: ComparisonPlan, observers: Sequence[RaceObserver]) -> None:
+    def __init__(
+        self,
+        workspace: Workspace,
+        plan: ComparisonPlan,
+        warnings: Sequence[Warnings],
+        observers: Sequence[RaceObserver],
+    ) -> None:
         if plan.repeat > 1:
             note = f"Each strategy ran {plan.repeat} times, and only its best run counts."
             plan = replace(plan, notes=(*plan.notes, note))
-        self.lanes = [Lane(number, entry, plan) for number, entry in enumerate(plan.entries, 1)]
+        self.lanes = [Lane(number, plan, own) for number, own in enumerate(warnings, 1)]
         self.title = plan.title
         self.description = plan.description
         self.focus = plan.focus

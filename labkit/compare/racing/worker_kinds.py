@@ -70,28 +70,31 @@ class Warnings(NamedTuple):
     pending: list[str]
 
 
-def check_plan(plan: ComparisonPlan, worker_kind: str, command: str = "") -> list[str]:
-    """Return a sentence about each setting that may not take effect with this kind of worker.
+def check_plan(plan: ComparisonPlan) -> list[Warnings]:
+    """Return each strategy's warnings about the settings that may not take effect with its kind of worker.
 
     Raises:
-        UsageError: A strategy, a fault or a setting can't be used with this kind of worker.
+        UsageError: A strategy, a fault or a setting can't be used with that kind of worker.
     """
+    return [_check_entry(entry, plan) for entry in plan.entries]
+
+
+def warning_sentences(plan: ComparisonPlan, warnings: Sequence[Warnings]) -> list[str]:
+    """Return what the user is told before the comparison runs, with each sentence once."""
     sentences = []
-    if command and worker_kind != "command":
+    worker_kind = plan.setup.worker_kind
+    if plan.setup.command and worker_kind != "command":
         sentences.append(f"The comparison's command isn't used, because worker_kind is {worker_kind!r}.")
-    for entry in plan.entries:
-        warnings = check_entry(entry, plan, worker_kind, command)
-        sentences += [*warnings.caveats, *warnings.pending, *warnings.notes]
+    for own in warnings:
+        sentences += [*own.caveats, *own.pending, *own.notes]
     return list(dict.fromkeys(sentences))
 
 
-def check_entry(entry: Entry, plan: ComparisonPlan, worker_kind: str, command: str) -> Warnings:
-    """Do what ``check_plan`` does for one strategy."""
+def _check_entry(entry: Entry, plan: ComparisonPlan) -> Warnings:
     strategy = entry.strategy
     layout = entry.layout
-    if strategy.command:
-        worker_kind = "command"
-        command = strategy.command
+    worker_kind = plan.setup.kind_of(strategy)
+    command = strategy.command or plan.setup.command
     for fault in plan.faults:
         if (error := fault_refusal(fault.kind, worker_kind)) is not None:
             raise error

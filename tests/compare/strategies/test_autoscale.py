@@ -19,7 +19,7 @@ from support.waiting import FOREVER, until
 
 from labkit import Strategy, tasks
 from labkit.compare import STRATEGIES, Fault, simulate
-from labkit.compare.racing.worker_kinds import check_plan
+from labkit.compare.racing.worker_kinds import check_plan, warning_sentences
 from labkit.compare.strategies.scaling import scaler
 from labkit.compare.strategies.scaling.rule import ScalingRule
 from labkit.compare.strategies.scaling.strategy import Autoscale
@@ -172,9 +172,9 @@ def test_a_program_can_still_simulate_all_strategies():
 )
 def test_the_user_is_told_about_a_setting_without_effect(strategy, arguments, name):
     plan = plan_for([strategy], [1, 2], **arguments)
-    assert name in " ".join([*plan.notes, *check_plan(plan, "threads")])
+    assert name in " ".join([*plan.notes, *warning_sentences(plan, check_plan(plan))])
     usual = plan_for(["autoscale"], [1, 2])
-    assert not usual.notes and not check_plan(usual, "threads")
+    assert not usual.notes and not warning_sentences(usual, check_plan(usual))
 
 
 def test_the_estimate_counts_only_the_workers_that_are_likely_to_get_tasks():
