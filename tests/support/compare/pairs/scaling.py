@@ -109,7 +109,7 @@ class Witness(RaceObserver):
         while lane.ledger is None:
             if self._over.wait(0.01):
                 return
-        (queue,) = lane._queues.names.values()
+        (queue,) = lane._team.queues.names.values()
         broker = lane.workspace.broker
         parameters = pika.URLParameters(lane.workspace.session.amqp_url)
         path = f"queues/{quote(parameters.virtual_host, safe='')}/{quote(queue, safe='')}"
