@@ -15,6 +15,7 @@ from labkit.compare.setup import ComparisonSetup, Workload
 from labkit.compare.strategies.strategy import Strategy, checked_strategies, with_settings
 from labkit.errors import UsageError
 from labkit.experiments.fault_schedule import Fault
+from labkit.results.ranking.goal import checked_deadline
 from labkit.tasks import Task
 from labkit.tasks.patterns import pattern_of
 lazy from labkit.compare.model.dispatch import OVERHEAD
@@ -37,6 +38,7 @@ def checked_setup(
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
     focus: str | None = None,
+    deadline: float | None = None,
     title: str | None = None,
     in_turn: bool | None = None,
     repeat: int = 1,
@@ -84,6 +86,7 @@ def checked_setup(
         names=names,
         pace=pace,
         focus=base.focus if focus is None else _focus(focus),
+        deadline=checked_deadline(deadline),
         latency=checked_delay("latency", base.latency if latency is None else latency),
         overhead=checked_delay("overhead", OVERHEAD if overhead is None else overhead),
         faults=_faults(base.faults if faults is None else faults),

@@ -40,6 +40,7 @@ def compare(
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
     focus: Focus | None = None,
+    deadline: float | None = None,
     title: str | None = None,
     in_turn: bool | None = None,
     repeat: int = 1,

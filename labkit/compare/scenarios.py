@@ -10,7 +10,7 @@ A strategy that you add can take longer: a single active consumer needs about a 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from random import Random
-from typing import Literal, get_args
+from typing import Literal
 
 from labkit import tasks
 from labkit.base import checks
@@ -18,10 +18,10 @@ from labkit.compare.strategies.strategy import Strategy, checked_strategies
 from labkit.compare.strategies.task_attributes import LONG, SHORT, URGENT
 from labkit.errors import UsageError
 from labkit.experiments.fault_schedule import JOIN, Fault
+from labkit.results.ranking.goal import FOCUSES as FOCUSES
+from labkit.results.ranking.goal import Focus as Focus
 from labkit.tasks import WORKLOADS, Task
 
-Focus = Literal["time", "finish", "class", "key", "order", "safety"]
-FOCUSES: tuple[Focus, ...] = get_args(Focus)
 SECONDS_PER_DOT = 0.1
 # With four workers, the producer's hash and the consistent-hash exchange send each of these accounts to the same
 # worker, so the scenarios turn out the same with and without that plugin.
@@ -40,7 +40,7 @@ class Scenario:
         description: A short description of the workload.
         make_tasks: A function that returns the tasks.
         strategies: The strategies to compare by default. Strings such as ``"prefetch=1"`` are converted.
-        focus: What the verdict is about: the total ``"time"``, each task's time to ``"finish"``, the waiting time by
+        focus: What the verdict is about: the total ``"time"``, each task's time to ``"finish"``, the same time by
             ``"class"`` or by ``"key"``, the ``"order"`` of tasks with the same key, or ``"safety"``. An empty string
             leaves the choice to the verdict.
         speeds: The speed of each worker.

@@ -41,6 +41,7 @@ class ComparisonSetup:
     latency: float
     faults: tuple[Fault, ...]
     focus: str
+    deadline: float | None
     title: str
     baseline: int | None
     in_turn: bool | None

@@ -26,6 +26,7 @@ def simulate(
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
     focus: Focus | None = None,
+    deadline: float | None = None,
     title: str | None = None,
     baseline: str | int | None = None,
     overhead: float | None = None,

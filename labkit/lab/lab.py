@@ -824,6 +824,7 @@ class Lab:
         latency: float | None = None,
         faults: Iterable[Fault] | None = None,
         focus: Focus | None = None,
+        deadline: float | None = None,
         title: str | None = None,
         in_turn: bool | None = None,
         repeat: int = 1,
@@ -854,6 +855,8 @@ class Lab:
             latency: The network delay between the workers and the broker, in seconds each way.
             faults: ``Fault`` objects. Each fault hits all strategies at the same moment.
             focus: What the verdict should be about. See ``Scenario`` for the choices.
+            deadline: Rank by the share of tasks that finish within this many seconds of being published. With the focus
+                ``"class"`` or ``"key"``, only the favored tasks count.
             title: The name of the workload on charts.
             in_turn: True runs the strategies one after another, and False makes them race. By default, they race unless
                 they would interfere with each other, in which case the verdict says why.

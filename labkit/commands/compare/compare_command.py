@@ -85,6 +85,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     option("--latency TIME", "the one-way delay to the broker, such as 25ms")
     option("--focus F", "judge by time, finish, class, key, order or safety")
+    option("--deadline TIME", "judge by the share of tasks that finish within this time, such as 2s")
     option("--baseline S", "the strategy to compare against (default: the first)")
     option("--seconds-per-dot X", "seconds of work per dot (default: 0.1)", arguments.duration)
     arguments.add_course(parser)

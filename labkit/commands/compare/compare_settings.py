@@ -35,6 +35,7 @@ def settings_of(args: argparse.Namespace) -> dict[str, Any]:
         "latency": None if args.latency is None else parse_latency(args.latency),
         "overhead": None if args.overhead is None else parse_duration(args.overhead, "--overhead"),
         "focus": args.focus,
+        "deadline": None if args.deadline is None else parse_duration(args.deadline, "--deadline"),
         "seconds_per_dot": args.seconds_per_dot,
         "in_turn": args.in_turn,
         "speed_up": args.speed_up,

@@ -54,7 +54,7 @@ def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
 
 
 def _design(args: argparse.Namespace, settings: Mapping[str, Any]) -> Design:
-    for name in ("repeat", "baseline"):
+    for name in ("repeat", "baseline", "deadline"):
         if name in settings:
             raise UsageError(f"--{name} can't be combined with --vary or --seeds.", do=f"Leave out --{name}.")
     vary, *others = args.vary or [None]

@@ -26,6 +26,7 @@ SHARED_OPTIONS = (
     "fault",
     "latency",
     "focus",
+    "deadline",
     "baseline",
     "seconds_per_dot",
     "save",

@@ -71,6 +71,7 @@ class Conditions:
 
     # For the verdict and the explanation
     focus: str = _entry(as_text, MODEL)  # the focus that was asked for
+    deadline: float = _entry(as_positive)  # the time to finish that was asked for, or 0
     in_turn: str = _entry(as_text, RACE)  # why the strategies didn't race
     caveats: tuple[str, ...] = _entry(as_sentences)  # why the strategy's label may not describe what ran
     notes: tuple[str, ...] = _entry(as_texts, RACE, MODEL)  # further sentences for the verdict
