@@ -15,9 +15,10 @@ from typing import Literal
 from labkit import tasks
 from labkit.base import checks
 from labkit.compare.strategies.strategy import Strategy, checked_strategies
-from labkit.compare.strategies.task_attributes import LONG, SHORT, URGENT
+from labkit.compare.strategies.task_attributes import URGENT
 from labkit.errors import UsageError
 from labkit.experiments.fault_schedule import JOIN, Fault
+from labkit.results.ranking.focus import LONG, SHORT
 from labkit.results.ranking.goal import FOCUSES as FOCUSES
 from labkit.results.ranking.goal import Focus as Focus
 from labkit.tasks import WORKLOADS, Task

@@ -11,7 +11,6 @@ from labkit.base.words import duration
 from labkit.brokers import Broker
 from labkit.compare import Study
 from labkit.compare.strategies.scaling.strategy import Autoscale
-from labkit.compare.strategies.task_attributes import LONG, SHORT
 from labkit.compare.studies import running, study
 from labkit.compare.studies.design import Design, design_study
 from labkit.compare.studies.quantities import MEASURES, measured_classes
@@ -24,7 +23,7 @@ from labkit.playground.form import Form
 from labkit.playground.limits import MAX_RUN_SECONDS
 from labkit.playground.settings import Settings
 from labkit.results.curves import tables
-from labkit.results.ranking.focus import class_name
+from labkit.results.ranking.focus import LONG, SHORT, class_name
 from labkit.tasks import WORKLOADS
 from labkit.tasks.patterns import Pattern
 

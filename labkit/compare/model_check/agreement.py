@@ -122,6 +122,6 @@ class Agreement:
         if len(comparison) < 2:
             return None
         first, second = comparison
-        if self.deciding.seems_to_beat(first, second):
+        if self.deciding.beats(first, second):
             return 0
-        return 1 if self.deciding.seems_to_beat(second, first) else None
+        return 1 if self.deciding.beats(second, first) else None

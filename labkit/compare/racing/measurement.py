@@ -19,7 +19,7 @@ def planned_conditions(plan: ComparisonPlan, index: int) -> Conditions:
         title=plan.title,
         description=plan.description,
         focus=plan.focus,
-        deadline=(plan.setup.deadline or 0.0) / plan.speed_up,
+        deadline=plan.setup.deadline or 0.0,
         speed_up=plan.speed_up,
         latency=plan.latency,
         random_workload=plan.is_random,

@@ -18,8 +18,9 @@ from labkit.compare.strategies.priorities import QUORUM_HIGH_PRIORITY
 from labkit.compare.strategies.scaling.strategy import Autoscale as Autoscale
 from labkit.compare.strategies.strategy import RACE_ONLY, Strategy, with_settings
 from labkit.compare.strategies.support_table import HASH_EXCHANGE
-from labkit.compare.strategies.task_attributes import LONG, SHORT, quickest_class
+from labkit.compare.strategies.task_attributes import quickest_class
 from labkit.results.phrases import quoted
+from labkit.results.ranking.focus import LONG, SHORT
 from labkit.tasks import Task
 from labkit.tasks.typed_durations import parse_duration
 

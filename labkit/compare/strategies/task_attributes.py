@@ -6,11 +6,10 @@ from dataclasses import replace
 from statistics import fmean
 
 from labkit.compare.strategies.strategy import Strategy
+from labkit.results.ranking.focus import ByDuration
 from labkit.results.run_facts.notes import PRIORITY_NOTE, SPLIT_NOTE
 from labkit.tasks import Task
 
-SHORT = "short"
-LONG = "long"
 URGENT = 5  # the lowest priority that a quorum queue of RabbitMQ 4.0 treats as high
 
 
@@ -70,5 +69,5 @@ def _with_classes(tasks: list[Task], strategy: Strategy) -> list[Task]:
 
 def split_by_duration(tasks: Sequence[Task]) -> list[Task]:
     """Return the tasks in two classes, short and long."""
-    average = fmean(task.cost for task in tasks)
-    return [replace(task, task_class=SHORT if task.cost < average else LONG) for task in tasks]
+    class_of = ByDuration(fmean(task.cost for task in tasks))
+    return [replace(task, task_class=class_of(task)) for task in tasks]

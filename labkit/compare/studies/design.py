@@ -24,6 +24,7 @@ from labkit.compare.studies import varied
 from labkit.compare.studies.quantities import check_class, deciding_quantity, measured_classes, parse_measure
 from labkit.errors import UsageError
 from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity
+from labkit.results.ranking.focus import LONG, SHORT
 from labkit.results.run_facts.notes import SPLIT_NOTE
 from labkit.tasks import Task, poisson_arrivals
 from labkit.tasks.patterns import Pattern, pattern_of
@@ -368,7 +369,7 @@ def _probed(design: Design, measure: str | None) -> Design:
     setups = [design.setup(value, 0, PROBE_TASKS) for value in ends]
     plans = [plan_comparison(setup.for_model()) for setup in setups]
     quantity, label = (deciding_quantity(plans), "") if measure is None else parse_measure(measure)
-    is_by_duration = label in (task_attributes.SHORT, task_attributes.LONG)
+    is_by_duration = label in (SHORT, LONG)
     if is_by_duration and not design.splits_tasks and not measured_classes(plans[0].tasks):
         return _probed(replace(design, splits_tasks=True), measure)
     axis = design.axis

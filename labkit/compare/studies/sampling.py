@@ -27,7 +27,15 @@ from labkit.tasks.schedule import Schedule, jain, slot_speeds
 Sample = dict[str, float]  # by column; NaN where a measure doesn't apply
 Groups = dict[str, npt.NDArray[np.bool_]]  # which tasks count, by the prefix of their columns
 NOT_MEASURES = ("strategy", "workload", "winner", "speed_up", "simulated")
-NEVER_IN_THE_MODEL = ("redelivered", "done_twice", "lost", "stranded", "missing")
+NEVER_IN_THE_MODEL = (
+    "redelivered",
+    "done_twice",
+    "lost",
+    "stranded",
+    "missing",
+    "dead_lettered",
+    "failed_attempts",
+)
 
 
 def simulated_samples(design: Design, value: float, seed: int) -> list[Sample]:
@@ -98,7 +106,7 @@ def samples_of(comparison: Comparison, warm_up: int = 0) -> list[Sample]:
     columns = comparison_records.columns_of(comparison.verdict)
     samples = []
     for result in comparison:
-        sample = {"missing": float(result.missing)}
+        sample = {}
         for name in [name for name in columns if name not in NOT_MEASURES]:
             value = columns[name](result)
             factor = 1 if name.endswith("_seconds") else -1 if name.endswith("_per_second") else 0

@@ -3,13 +3,12 @@
 from typing import NamedTuple
 
 from labkit.results.one_run.run import Run
-from labkit.results.ranking.focus import focus_of, groups_of
-from labkit.results.ranking.measures import group_measure
 from labkit.results.ranking.strategy_result import Result
+from labkit.results.ranking.verdict import Verdict
 
 
 class LaneFinding(NamedTuple):
-    """A phrase such as "short tasks waited 0.55 s" (the median). ``is_flaw`` is True if the run missed its goal."""
+    """A phrase such as "short tasks: p95 0.55 s". ``is_flaw`` is True if the run missed its goal."""
 
     text: str = ""
     is_flaw: bool = False
@@ -18,14 +17,16 @@ class LaneFinding(NamedTuple):
 def finding(run: Run) -> LaneFinding:
     """Return how a run did that finished every task. The text is empty if its race is about time or safety."""
     result = Result.from_run(run)
-    focus = focus_of([result])
+    verdict = Verdict([result])
+    focus = verdict.focus
+    number = verdict.measures[-1]
+    if verdict.deadline is not None:
+        return LaneFinding(f"{number.text(result)} on time")
     if focus == "order" and result.out_of_order:
         return LaneFinding(f"{result.out_of_order:,} out of order", is_flaw=True)
     if focus == "order":
         return LaneFinding("all in order")
-    groups = groups_of([result], focus)
-    if not groups or not groups[0].waits(result).count:
+    if number.group is None or number.amount(result) is None:
         return LaneFinding()
-    median = group_measure("median", [result], groups[0])
-    verb = "waited" if median.quantity == "wait" else "finished after"
-    return LaneFinding(f"{groups[0].name.removeprefix('the ')} {verb} {median.text(result)}")
+    statistic = number.heading.split()[0].lower()
+    return LaneFinding(f"{number.group.name.removeprefix('the ')}: {statistic} {number.text(result)}")

@@ -1,9 +1,10 @@
 """Show the results of several strategies side by side, as a table with a verdict."""
 
+import copy
 import csv
 import io
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal
@@ -24,6 +25,7 @@ from labkit.results.comparisons.comparison_folder import SAVED_TABLE
 from labkit.results.comparisons.comparison_layout import WIDTH as WIDTH
 from labkit.results.one_run import task_frames
 from labkit.results.one_run.run import Run
+from labkit.results.ranking.goal import FOCUSES, Focus, checked_deadline
 from labkit.results.ranking.strategy_result import Result as Result
 from labkit.results.ranking.verdict import Verdict
 from labkit.results.verdict_wording import verdict_text
@@ -36,8 +38,8 @@ class Comparison:
 
     ``Lab.compare`` returns one. Iterate over it to get each strategy's ``Result``, or look a result up by index or by
     the strategy's name. Printing a comparison, or displaying it in a notebook, shows the verdict and the measures that
-    decide or differ, and ``table()`` has them all. The manual's page on verdicts defines the measures and the rules for
-    winners, trade-offs and ties.
+    decide or differ, and ``table()`` has them all. The manual's page on verdicts defines the measures and the rule for
+    winners and ties.
 
     Attributes:
         results: One result per strategy, in the order in which the strategies were given.
@@ -92,6 +94,30 @@ class Comparison:
         return self.verdict.focus
 
     @property
+    def deadline(self) -> float | None:
+        """The time within which tasks should finish, in the workload's own seconds, or None."""
+        return self.verdict.deadline
+
+    def with_goal(self, focus: Focus | None = None, deadline: float | None = None) -> Comparison:
+        """Return the same runs, ranked for another goal. Nothing runs again, and this comparison stays as it is.
+
+        The arguments are as for ``Lab.compare``, and replace both parts of the earlier goal.
+
+        Raises:
+            UsageError: The focus or the deadline is invalid.
+        """
+        goal = {
+            "focus": "" if focus is None else checks.one_of("focus", focus, FOCUSES),
+            "deadline": checked_deadline(deadline) or 0.0,
+        }
+        results = []
+        for result in self.results:
+            run = copy.copy(result.run)
+            run.about = copy.deepcopy(run.about) | goal
+            results.append(replace(result, run=run))
+        return Comparison(tuple(results))
+
+    @property
     def in_turn(self) -> str:
         """A sentence that explains why the strategies ran one after another, or "" if they raced."""
         return about_text(self.results, "in_turn")
@@ -100,8 +126,8 @@ class Comparison:
     def winners(self) -> list[Result]:
         """The winning results.
 
-        A tie has several winners. The list is empty if there is a trade-off, if no strategy finished every task, or if
-        the lab can't tell: on a busy computer, below the resolution of a speed-up, or if the runs aren't comparable.
+        A tie has several winners. The list is empty if no task was finished, or if the lab can't tell:
+        on a busy computer, below the resolution of a speed-up, or if the runs aren't comparable.
         """
         return list(self.verdict.winners)
 
@@ -132,7 +158,7 @@ class Comparison:
     def text(self) -> str:
         """The verdict: the answer, its cause and its price, in at most 80 words unless the warnings alone need more.
 
-        If the baseline wins or doesn't finish every task, the next strategy stands in for it. A cause is given only if
+        Unless the baseline lost on the deciding number, the runner-up stands in for it. A cause is given only if
         it accounts for more than half of the difference. A warning that the result can't be trusted is never left out.
         """
         return verdict_text.text(self.verdict)

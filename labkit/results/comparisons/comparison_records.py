@@ -5,7 +5,6 @@ from functools import partial
 from statistics import median
 from typing import Any
 
-from labkit.results.comparisons.comparison_table import has_times
 from labkit.results.ranking.focus import Group, class_of, fullest, key_of
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.verdict import Verdict
@@ -27,7 +26,7 @@ DTYPES = {
     **dict.fromkeys(
         ("done", "published", "workers", "redelivered", "done_twice", "lost", "stranded"), "int64"
     ),
-    **dict.fromkeys(("peak_workers", "interrupted"), "int64"),
+    **dict.fromkeys(("peak_workers", "interrupted", "missing", "dead_lettered", "failed_attempts"), "int64"),
     **dict.fromkeys(("winner", "simulated"), "bool"),
     "out_of_order": "Int64",
 }
@@ -76,6 +75,11 @@ def columns_of(verdict: Verdict, title: str = "") -> Columns:
     columns["worker_seconds"] = lambda result: result.worker_seconds
     columns["peak_workers"] = lambda result: result.peak_workers
     columns["interrupted"] = lambda result: result.interrupted
+    columns["missing"] = lambda result: result.missing
+    columns["dead_lettered"] = lambda result: result.dead_lettered
+    columns["failed_attempts"] = lambda result: result.failed_attempts
+    if verdict.deadline is not None:
+        columns["on_time_share"] = verdict.measures[0].amount
     return columns
 
 
@@ -84,8 +88,8 @@ def _has_waits(result: Result) -> bool:
 
 
 def _time(time: str, statistic: str, group: Group | None, result: Result) -> float | None:
-    """Return None for unknown waits, and for a run or a group whose unfinished tasks would have waited forever."""
-    if not has_times(result) or (time == "waiting" and not _has_waits(result)):
+    """Return None for unknown waits, and if none of the tasks got that far."""
+    if time == "waiting" and not _has_waits(result):
         return None
     summary = TIMES[time](result.facts.times, group.task_ids(result) if group else None)
     return getattr(summary, STATISTICS[statistic]) if summary.count else None
@@ -95,6 +99,8 @@ def _groups(verdict: Verdict) -> dict[str, Group]:
     """Return the groups of tasks that have columns of their own, by the prefix of those columns."""
     labels = list(dict.fromkeys(label for result in verdict.results for label in result.waits_by_class))
     groups = {f"class_{label}_": Group("", class_of, frozenset([label])) for label in labels[:MAX_CLASSES]}
+    if verdict.focus == "class" and len(labels) < 2:
+        groups |= {f"class_{min(group.labels)}_": group for group in verdict.groups}
     return groups | dict(zip(("other_keys_", "busiest_key_"), _key_groups(verdict), strict=False))
 
 

@@ -2,30 +2,21 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from itertools import product
 from statistics import median
 from typing import NamedTuple
 
 from labkit.base.words import duration, natural
 from labkit.results.phrases import time_range
-from labkit.results.ranking.focus import (
-    Group,
-    class_name,
-    class_of,
-    groups_of,
-    plausible_focuses,
-    requested_focus,
-)
+from labkit.results.ranking.focus import Group, class_name, plausible_focuses
 from labkit.results.ranking.measures import (
-    BURST_TIME,
-    FINISH_TIE_BREAKERS,
+    FINISH_95,
+    FINISH_MEAN,
     LONGEST_WAIT,
-    OUT_OF_ORDER,
     WORKER_SECONDS,
     Measure,
-    measures_of,
     task_measure,
 )
+from labkit.results.ranking.rule import finish_measure
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.unseen_work import is_unseen
 from labkit.results.ranking.verdict import Verdict
@@ -37,7 +28,6 @@ MAX_WORKERS_LISTED = 5
 RATE_UNITS = {"second": ("s", 1), "minute": ("min", 60), "hour": ("h", 3600)}  # symbols and seconds
 # The rows that hold even for a command that acknowledges before its work
 SEEN_IN_ACKS = ("Done", "Stranded", "Unknown", "Workers", "Peak workers", "Tasks per worker", "Redelivered")
-OVERALL_WAITS = (task_measure("median", "wait"), task_measure("p95", "wait"))
 Column = Callable[[Result], float | None]
 
 
@@ -86,30 +76,8 @@ def _cell(metric: _Metric, result: Result) -> tuple[str, float | None]:
     return metric.missing if value is None else metric.text(result), value
 
 
-def other_differences(verdict: Verdict) -> list[Measure]:
-    """Return the measures of other goals on which the strategies differ, if the lab only guessed the goal."""
-    results = verdict.results
-    if len(verdict.complete) < 2 or requested_focus(results) == verdict.focus:
-        return []
-    deciding = {measure.heading for measure in verdict.measures}
-    differences = []
-    for focus in plausible_focuses(results):
-        for measure in measures_of(results, focus, groups_of(results, focus)):
-            if measure.heading not in deciding and _differs(verdict, measure):
-                differences.append(measure)
-    return differences
-
-
-def _differs(verdict: Verdict, measure: Measure) -> bool:
-    """Return True if the strategies have different counts, or times that differ by more than noise."""
-    if measure.quantity == "count":
-        return len(set(map(measure.value, verdict.complete))) > 1
-    return any(measure.seems_to_beat(*pair) for pair in product(verdict.complete, repeat=2))
-
-
 def _metrics(verdict: Verdict) -> Iterator[_Metric]:
     results = verdict.results
-    differences = other_differences(verdict)
     yield _Metric(
         "Done",
         lambda result: result.done,
@@ -117,6 +85,15 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         "tasks that were finished (or acknowledged, if the lab can't observe the worker directly)",
     )
     yield _Metric("Lost", _known_losses, lambda result: f"{result.lost:,}", missing=UNKNOWN)
+    if any(result.dead_lettered or result.failed_attempts for result in results):
+        yield _count(
+            "Dead-lettered", lambda result: result.dead_lettered, "tasks that ended up in a dead-letter queue"
+        )
+        yield _count(
+            "Failed attempts",
+            lambda result: result.failed_attempts,
+            "how many times a task failed with an error",
+        )
     if verdict.focus == "safety" or any(result.stranded for result in results):
         yield _count(
             "Stranded",
@@ -129,22 +106,23 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             lambda result: result.facts.counts.handed_over,
             "tasks that left their queue without the lab ever seeing a worker process them",
         )
-    if verdict.focus == "order" or OUT_OF_ORDER in differences:
-        yield _Metric(
+    if verdict.deadline is not None:
+        share = verdict.measures[0]
+        meaning = "the share of these tasks that finished within this time of being published"
+        yield _Metric(share.heading, share.amount, share.text, meaning)
+    if verdict.focus == "order" or (results and "order" in plausible_focuses(results)):
+        yield _count(
             "Out of order",
-            lambda result: result.out_of_order if result.complete else None,
-            lambda result: f"{result.out_of_order:,}",
+            lambda result: result.out_of_order,
             "tasks that finished after a later task with the same key",
         )
     for group in _groups(verdict):
+        yield _finish(finish_measure(results, group))
         yield from _wait_pair(group)
         yield _times(
             task_measure("mean", "wait", group), "the average time from publishing until a task started"
         )
-    for measure in differences:
-        if measure.group is not None:
-            yield _times(measure, f"{measure.noun}, which would count with another focus")
-    if BURST_TIME in [*verdict.measures, *differences]:
+    if any(result.bursts for result in results):
         yield _Metric(
             "Time per burst",
             lambda result: median(result.bursts) if result.bursts and result.complete else None,
@@ -155,10 +133,9 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         )
     yield _Metric(
         "Total time",
-        lambda result: result.makespan if has_times(result) else None,
+        lambda result: result.makespan if result.done else None,
         _total_time,
         "the time from the start of the run until the last task finished",
-        missing="incomplete",
     )
     if verdict.focus == "time" and any(result.bound_ratio for result in results):
         yield _Metric(
@@ -167,16 +144,10 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             lambda result: f"{(result.bound_ratio or 1) - 1:.0%}",
             "how much longer the run took than the calculated minimum, which no schedule can beat",
         )
-    is_guess = requested_focus(results) != verdict.focus
-    if not verdict.groups or (is_guess and any(_differs(verdict, wait) for wait in OVERALL_WAITS)):
-        yield from _wait_pair(None)
+    yield from _wait_pair(None)
     yield _times(LONGEST_WAIT, "the longest time from publishing a task until a worker started it")
-    p95, mean, longest = FINISH_TIE_BREAKERS
-    yield _times(mean, "the average time from publishing a task until it finished")
-    yield _times(p95, "95% of the tasks finished within this time of being published")
-    leaders = [verdict.trade_off.leader] if verdict.trade_off else verdict.winners
-    if any(verdict.advantage(*pair) is longest for pair in product(leaders, verdict.complete)):
-        yield _times(longest, "the longest time from publishing a task until it finished")
+    yield _finish(FINISH_MEAN)
+    yield _finish(FINISH_95)
     if len({result.workers for result in results}) > 1 and not any(
         result.facts.scaling for result in results
     ):
@@ -219,10 +190,10 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         lambda result: result.done_twice,
         "tasks that were finished or acknowledged more than once",
     )
-    unit = _rate_unit(verdict.complete)
+    unit = _rate_unit([result for result in results if result.done])
     yield _Metric(
         "Throughput",
-        lambda result: result.throughput if has_times(result) else None,
+        lambda result: result.throughput if result.done else None,
         partial(_throughput, unit),
         f"tasks finished per {unit}",
     )
@@ -238,10 +209,20 @@ def _count(heading: str, count: Callable[[Result], int], meaning: str = "") -> _
 
 
 def _groups(verdict: Verdict) -> list[Group]:
-    labels = [label for group in verdict.groups for label in sorted(group.labels)]
-    if verdict.focus == "class" and len(labels) <= MAX_CLASS_ROWS:
-        return [Group(class_name(label), class_of, frozenset([label])) for label in labels]
-    return verdict.groups
+    """Return the verdict's two groups, and each class within the second one if there are only a few."""
+    groups = list(verdict.groups)
+    if verdict.focus == "class" and 1 < len(groups[1].labels) < MAX_CLASS_ROWS:
+        others = groups[1]
+        groups += [
+            Group(class_name(label), others.label_of, frozenset([label])) for label in sorted(others.labels)
+        ]
+    return groups
+
+
+def _finish(measure: Measure) -> _Metric:
+    if measure.heading.startswith(FINISH_MEAN.heading):
+        return _times(measure, "the average time from publishing a task until it finished")
+    return _times(measure, "95% of the finished tasks finished within this time of being published")
 
 
 def _wait_pair(group: Group | None) -> Iterator[_Metric]:
@@ -254,16 +235,8 @@ def _times(measure: Measure, meaning: str) -> _Metric:
     return _Metric(measure.heading, partial(_known_value, measure), measure.text, meaning)
 
 
-def has_times(result: Result) -> bool:
-    """Return False if a run left out tasks by accident, so that its times would mislead."""
-    return result.complete or result.sheds_load
-
-
 def _known_value(measure: Measure, result: Result) -> float | None:
-    """Return None for unknown waits, and for a run or a group whose unfinished tasks would have waited forever."""
-    is_known = measure.quantity != "wait" or result.facts.waits_are_known
-    has_tasks = measure.group.waits(result).count if measure.group else result.total
-    return measure.value(result) if is_known and has_tasks and has_times(result) else None
+    return None if measure.amount(result) is None else measure.value(result)
 
 
 def _total_time(result: Result) -> str:

@@ -1,12 +1,13 @@
 """Find the reasons why a comparison can't have a winner."""
 
 from collections.abc import Sequence
-from itertools import combinations, product
+from itertools import product
 from typing import Literal, NamedTuple
 
-from labkit.results.ranking.measures import TOTAL_TIME, Count, Measure
+from labkit.results.ranking import rule
+from labkit.results.ranking.measures import TOTAL_TIME, Measure
 from labkit.results.ranking.strategy_result import Result
-from labkit.results.run_facts.fault_records import DISCONNECTION, OUTAGE, FaultRecord
+from labkit.results.run_facts.fault_records import DISCONNECTION, FaultRecord
 
 STILL_GOING = 0.1  # seconds that a run must outlast a fault; a fault's time is rounded to that
 
@@ -16,8 +17,8 @@ class Doubt(NamedTuple):
 
     Each reason has its own remedy:
 
-    - ``busy``: Overhead may have caused or hidden a difference. Try again when the computer is less busy.
-    - ``speed-up``: The difference is within the overhead, or below 0.05 s on the clock. Use a lower speed-up.
+    - ``busy``: Without overhead, the winners would be different. Try again when the computer is less busy.
+    - ``speed-up``: The same, after a speed-up magnified the overhead and the margin. Use a lower speed-up.
     - ``chance``: Two strategies with the same settings got different results. Use more tasks, or ``repeat``.
     - ``faults``: A fault spared a run in progress, or its timing differed by more than 0.5 s. Schedule the fault.
     - ``outage``: The workers lost the broker unexpectedly, or an outage held up one run for longer. Try again.
@@ -52,14 +53,6 @@ def faults_with_victims(results: Sequence[Result]) -> list[tuple[FaultRecord, li
     return sorted(faults, key=lambda pair: pair[0].after)
 
 
-def first_outage(results: Sequence[Result]) -> tuple[FaultRecord, list[Result]] | None:
-    """Return the first loss of the broker with the runs that it hit, or None. An unplanned one takes precedence."""
-    for kind, (fault, victims) in product((DISCONNECTION, OUTAGE), faults_with_victims(results)):
-        if fault.kind == kind:
-            return fault, victims
-    return None
-
-
 def incomparability(results: Sequence[Result]) -> Doubt | None:
     """Return why a difference between these runs would say nothing about their strategies, or None."""
     kinds = {fault.kind for result in results for fault in result.facts.faults}
@@ -74,49 +67,40 @@ def incomparability(results: Sequence[Result]) -> Doubt | None:
         return Doubt("workloads", complete)
     for result, other in product(complete, repeat=2):
         lead = result.facts.head_start - other.facts.head_start
-        if not TOTAL_TIME.is_noise(result.makespan, result.makespan + lead) and lead > 0:
+        if not TOTAL_TIME.is_noise(result.makespan, result.makespan + lead):
             return Doubt("arrivals", [result, other])
     return None
 
 
-def uncertainty(
-    winners: Sequence[Result], results: Sequence[Result], measures: Sequence[Measure]
-) -> Doubt | None:
-    """Return why the ranking might have been different without a speed-up or on a calm computer, or None."""
-    for measure, winner, other in product(measures, winners, results):
-        if other is winner or not measure.is_unclear(winner, other):
-            continue
-        # A strategy that clearly lost can't win after all, unless it may have an advantage of its own.
-        if other.is_among(winners) or (measure.seems_to_beat(other, winner) and not measure.breaks_ties):
-            contenders = [result for result in results if result is other or result.is_among(winners)]
-            return Doubt("speed-up" if winner.facts.conditions.speed_up > 1 else "busy", contenders, measure)
-    return None
+def distortion(leaders: Sequence[Result], ranked: Sequence[Result], steps: Sequence[Measure]) -> Doubt | None:
+    """Return a doubt if a busy computer or a speed-up inflated the overhead, and others would win without it."""
+    if len(ranked) < 2 or not any(result.facts.is_distorted for result in ranked):
+        return None
+    calm = rule.rounds(steps, ranked, without_overhead=True)[-1]
+    contenders = [result for result in ranked if result.is_among([*leaders, *calm])]
+    if len(contenders) == len(leaders) == len(calm):
+        return None
+    return Doubt("speed-up" if ranked[0].facts.conditions.speed_up > 1 else "busy", contenders, steps[-1])
 
 
-def inconsistency(
-    leaders: Sequence[Result], results: Sequence[Result], measures: Sequence[Measure]
-) -> Doubt | None:
+def inconsistency(leaders: Sequence[Result], losers: Sequence[Result], measure: Measure) -> Doubt | None:
     """Return a doubt if a leading strategy ran twice under different names, and beat itself."""
-    for pair, measure in product(combinations(results, 2), measures):
-        is_leading = any(result.is_among(leaders) for result in pair)
-        if is_leading and _are_twins(*pair) and len(measure.leaders(pair)) == 1:
+    for pair in product(leaders, losers):
+        if _are_twins(*pair) and measure.beats(*pair):
             return Doubt("chance", pair, measure)
     return None
 
 
-def uneven_outage(
-    winners: Sequence[Result], results: Sequence[Result], measures: Sequence[Measure]
-) -> Doubt | None:
-    """Return a doubt if a winner may lead only because its workers got the broker back sooner."""
-    for winner, other in product(winners, results):
-        delay = time_without_broker(other) - time_without_broker(winner)
-        if delay <= 0:
-            continue
-        leads = [measure for measure in measures if measure.beats(winner, other)]
-        if not leads or any(isinstance(measure, Count) for measure in leads):
-            continue
-        if all(measure.is_noise(measure.value(winner) + delay, measure.value(other)) for measure in leads):
-            return Doubt("outage", [winner, other], leads[0])
+def uneven_outage(leaders: Sequence[Result], losers: Sequence[Result], measure: Measure) -> Doubt | None:
+    """Return a doubt if a leader may be ahead in time only because its workers got the broker back sooner."""
+    if measure.quantity not in ("total", "finish"):
+        return None
+    for leader, loser in product(leaders, losers):
+        delay = time_without_broker(loser) - time_without_broker(leader)
+        if measure.beats(leader, loser) and measure.is_noise(
+            measure.value(leader) + delay, measure.value(loser)
+        ):
+            return Doubt("outage", [leader, loser], measure)
     return None
 
 

@@ -21,9 +21,21 @@ FLOOD_DEVIATIONS = 4  # standard deviations by which a flood is more uneven than
 MIN_TASKS_FOR_TEST = 20
 BUSY_CUSTOMER_SHARE = 1 / 3  # of the largest backlog: a customer with at least this is one of the busiest
 ASSUMED_PACE = 1.0  # seconds per dot of a command that sets its own pace, as in RabbitMQ's tutorial
+SHORT = "short"
+LONG = "long"
 MAX_CLASS_LENGTH = 20  # characters
 class_of: Callable[[Task], str] = attrgetter("task_class")
 key_of: Callable[[Task], str] = attrgetter("key")
+
+
+@dataclass(frozen=True)
+class ByDuration:
+    """A function that classifies a task without a class: it's short if it costs less than the ``average``."""
+
+    average: float
+
+    def __call__(self, task: Task) -> str:
+        return SHORT if task.cost < self.average else LONG
 
 
 @dataclass(frozen=True)
@@ -33,6 +45,13 @@ class Group:
     name: str  # for a sentence: "short tasks", "the busiest customer"
     label_of: Callable[[Task], str]
     labels: frozenset[str]
+
+    @property
+    def tasks_name(self) -> str:
+        """The tasks themselves, for a sentence: "the short tasks", "the other customers' tasks"."""
+        if self.label_of is not key_of:
+            return f"the {self.name}"
+        return f"{self.name}'{'' if self.name.endswith('s') else 's'} tasks"
 
     def task_ids(self, result: Result) -> frozenset[str]:
         """Return the IDs of these tasks in one strategy's run."""
@@ -46,6 +65,11 @@ class Group:
 def requested_focus(results: Sequence[Result]) -> str:
     """Return the focus that the user or the scenario asked for, or ""."""
     return next(filter(None, (result.facts.conditions.focus for result in results)), "")
+
+
+def requested_deadline(results: Sequence[Result]) -> float | None:
+    """Return the deadline that the user asked for, in the workload's own seconds, or None."""
+    return next(filter(None, (result.facts.conditions.deadline for result in results)), None)
 
 
 def requested_faults(results: Sequence[Result]) -> set[str]:
@@ -69,15 +93,18 @@ def focus_of(results: Sequence[Result]) -> str:
 
     Otherwise, the first match decides: "safety" if the user asked for a crash or an outage, "class" if the user's tasks
     have several classes, "key" if a key repeats and the busiest customers flood the queue, "order" if one of several
-    keys repeats, and finally "time". The focus is "finish" only on request. It never depends on the strategies.
+    keys repeats, and finally "time". With a deadline, nothing is guessed, and the focus is "finish". It never depends
+    on the strategies.
     """
     if not results:
         return "time"
     facts = fullest(results)
     possible = _possible_focuses(facts)
     requested = requested_focus(results)
-    if possible.get(requested):
+    if possible.get(requested) or (requested == "class" and class_groups(results)):
         return requested
+    if requested_deadline(results):
+        return "finish"
     if requested_faults(results) & {"crash", OUTAGE}:
         return "safety"
     guesses = plausible_focuses(results)
@@ -108,11 +135,16 @@ def _possible_focuses(facts: RunFacts) -> dict[str, bool]:
 
 
 def class_groups(results: Sequence[Result]) -> list[Group]:
-    """Return the class that should wait least, and all other tasks; nothing if there is only one class.
+    """Return the class that should finish soonest, and all other tasks; nothing if there is only one class.
 
-    That class is the one to which the user gave the highest priority, or else the one with the shortest tasks.
+    That class is the one to which the user gave the highest priority, or else the one with the shortest tasks. If the
+    user asks for the focus "class" and the tasks have none, they are split by duration.
     """
-    classes = grouped(fullest(results).tasks, class_of) if results else {}
+    tasks = fullest(results).tasks if results else []
+    label_of = class_of
+    if len(set(map(class_of, tasks))) == 1 and requested_focus(results) == "class":
+        label_of = ByDuration(fmean(task.cost for task in tasks))
+    classes = grouped(tasks, label_of)
     if len(classes) < 2:
         return []
     has_own_priorities = not has_added_priorities(fullest(results).conditions)
@@ -125,8 +157,8 @@ def class_groups(results: Sequence[Result]) -> list[Group]:
     others = [label for label in classes if label != favored]
     others_name = class_name(others[0]) if len(others) == 1 else "other tasks"
     return [
-        Group(class_name(favored), class_of, frozenset([favored])),
-        Group(others_name, class_of, frozenset(others)),
+        Group(class_name(favored), label_of, frozenset([favored])),
+        Group(others_name, label_of, frozenset(others)),
     ]
 
 
@@ -144,7 +176,7 @@ def key_groups(results: Sequence[Result]) -> list[Group]:
 
 
 def groups_of(results: Sequence[Result], focus: str) -> list[Group]:
-    """Return the group whose wait decides the comparison and the group that pays for it; nothing for another focus."""
+    """Return the group whose times decide the comparison and the group that pays for it; nothing for another focus."""
     if focus == "class":
         return class_groups(results)
     return key_groups(results) if focus == "key" else []

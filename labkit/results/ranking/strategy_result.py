@@ -27,8 +27,8 @@ class Result:
     starts once there is both a task and a connected worker, or a task and an autoscaler.
 
     All times come from the workers' own records. A wait includes any time in the worker's buffer, and ends with the
-    first attempt. If your own program holds several tasks at a time, its waits are unknown, and the verdict uses the
-    times to finish instead. In ``spread``, each worker counts only for the time that it was there, and a pool is as
+    first attempt. If your own program holds several tasks at a time, its waits are unknown.
+    In ``spread``, each worker counts only for the time that it was there, and a pool is as
     busy as its average slot.
 
     Attributes:
@@ -164,6 +164,16 @@ class Result:
     def missing(self) -> int:
         """The number of tasks that weren't finished, for whatever reason."""
         return self.total - self.done
+
+    @property
+    def dead_lettered(self) -> int:
+        """The number of tasks that ended up in a dead-letter queue."""
+        return self.facts.counts.dead_lettered
+
+    @property
+    def failed_attempts(self) -> int:
+        """How many times a task failed with an error. One task can count several times."""
+        return 0 if self.facts.conditions.simulated else self.facts.failed_attempts
 
     @property
     def complete(self) -> bool:

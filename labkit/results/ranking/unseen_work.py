@@ -15,6 +15,11 @@ def is_unseen(result: Result) -> bool:
     return bool(result.facts.conditions.command) and result.facts.once(_run_acks_early)
 
 
+def is_rankable(result: Result) -> bool:
+    """Return False if the lab doesn't know whether some of the run's work was done."""
+    return not result.facts.counts.handed_over and not (result.complete and is_unseen(result))
+
+
 def all_ack_early(attempts: Iterable[Span], tasks: Iterable[Task]) -> bool:
     """Return True if every worker with several tasks seems to acknowledge before the work, and there is one."""
     costs = {task.id: task.cost for task in tasks if task.cost}

@@ -71,7 +71,7 @@ class Conditions:
 
     # For the verdict and the explanation
     focus: str = _entry(as_text, MODEL)  # the focus that was asked for
-    deadline: float = _entry(as_positive)  # the time to finish that was asked for, or 0
+    deadline: float = _entry(as_positive)  # as it was asked for, in the workload's own seconds, or 0
     in_turn: str = _entry(as_text, RACE)  # why the strategies didn't race
     caveats: tuple[str, ...] = _entry(as_sentences)  # why the strategy's label may not describe what ran
     notes: tuple[str, ...] = _entry(as_texts, RACE, MODEL)  # further sentences for the verdict
@@ -117,6 +117,10 @@ class Conditions:
     def any_queue_has(self, argument: str) -> bool:
         """Return True if any of the strategy's queues was declared with this argument."""
         return any(argument in arguments for arguments in self.queue_arguments.values())
+
+    def any_queue_is(self, queue_type: str) -> bool:
+        """Return True if any of the strategy's queues was declared with this type, such as "quorum"."""
+        return any(arguments.get("x-queue-type") == queue_type for arguments in self.queue_arguments.values())
 
     @cached_property
     def workers(self) -> tuple[str, ...]:

@@ -5,12 +5,13 @@ A cause counts only if it accounts for more than half of the difference. That ma
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from itertools import accumulate
+from itertools import accumulate, pairwise
+from math import inf
 from statistics import fmean, median
 
 from labkit.results.finding import Finding
-from labkit.results.ranking.focus import Group, class_of
-from labkit.results.ranking.measures import FINISH_MEAN, NOISE_SECONDS, Measure
+from labkit.results.ranking.focus import Group, key_of
+from labkit.results.ranking.measures import Measure, task_measure
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.run_facts import worker_activity as activity
 from labkit.results.run_facts.facts import RunFacts
@@ -30,6 +31,12 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | 
     """Return why ``worse`` lost on this measure, or None if no single cause stands out."""
     if not all(result.facts.waits_are_known and result.facts.attempts for result in (better, worse)):
         return None
+    enough = MAJORITY * (measure.value(worse) - measure.value(better))
+    if worse.failed_attempts and (retry := _late_retry(measure, worse, enough)):
+        return attributed(worse.name, retry)
+    # The other causes assume that both runs did the same work.
+    if any(result.missing or result.failed_attempts for result in (better, worse)):
+        return None
     # Two programs may differ in how fast they work, rather than in which tasks they got.
     if better.facts.conditions.command != worse.facts.conditions.command:
         return None
@@ -37,7 +44,6 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | 
         return scaling_causes.of_difference(measure, better, worse)
     if cause := routing_causes.of_difference(measure, better, worse):
         return cause
-    enough = MAJORITY * (measure.value(worse) - measure.value(better))
     if measure.quantity == "total":
         return attributed(worse.name, _longer_run(better, worse, enough))
     return attributed(worse.name, _later_tasks(measure, better, worse, enough))
@@ -45,19 +51,30 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | 
 
 def of_tie(results: Sequence[Result]) -> Finding | None:
     """Return why no strategy could do better than the others, or None if the record doesn't show that."""
-    if any(result.facts.scaling for result in results):
-        return None
-    newcomers = [activity.newcomers(result.facts) for result in results]
-    if all(len(joined) == 1 for joined in newcomers):
-        finished = [joined[0].finished for joined in newcomers]
-        return kinds.NewcomerInEachRun(min(finished), max(finished))
-    if not all(result.facts.waits_are_known and result.facts.busy_shares for result in results):
-        return None
-    if all(result.facts.workload_seconds(result.longest_wait) <= NOISE_SECONDS for result in results):
+    for result in results:
+        facts = result.facts
+        if facts.scaling or result.failed_attempts or not (facts.waits_are_known and facts.busy_shares):
+            return None
+    if all(result.longest_wait <= MIN_IDLE_SHARE * fmean(result.facts.work.values()) for result in results):
         return kinds.NoWaiting()
     if all(activity.idle_share(result.facts, result.facts.workers) < MIN_IDLE_SHARE for result in results):
         return kinds.NoIdleTime()
     return None
+
+
+def _late_retry(measure: Measure, worse: Result, enough: float) -> Finding | None:
+    """Return the cause if the task that sets the measure spent ``enough`` time between its attempts."""
+    facts = worse.facts
+    if _is_average(measure) or measure.value(worse) == inf:
+        return None
+    task_id = _task_at(measure, worse)
+    attempts = [attempt for attempt in facts.attempts if attempt.task_id == task_id]
+    pauses = [
+        later.started - earlier.ended for earlier, later in pairwise(attempts) if earlier.how == "failed"
+    ]
+    if sum(pauses) <= enough:
+        return None
+    return kinds.LateRetry(facts.ledger.label(task_id), len(pauses), facts.workload_seconds(sum(pauses)))
 
 
 # --- the total time --------------------------------------------------------------------------
@@ -256,24 +273,27 @@ def _saving(measure: Measure, better: Result, worse: Result, workers: Sequence[s
 
 def _representatives(measure: Measure, better: Result, worse: Result) -> list[str]:
     """Return the IDs of the tasks that stand for a measure: one for a percentile, and several for an average."""
-    if measure.heading != FINISH_MEAN.heading:
+    if not _is_average(measure):
         return [_task_at(measure, worse)]
     lost = {
         task_id: max(0.0, worse.facts.times.took[task_id] - better.facts.times.took[other_id])
         for task_id, other_id in _counterparts(better, worse).items()
+        if measure.group is None or task_id in measure.group.task_ids(worse)
     }
     task_ids = sorted(lost, key=lost.__getitem__)
     totals = list(accumulate(map(lost.__getitem__, task_ids)))
     return [task_ids[bisect_left(totals, share * totals[-1])] for share in SAMPLES]
 
 
+def _is_average(measure: Measure) -> bool:
+    return measure.heading == task_measure("mean", "finish", measure.group).heading
+
+
 def _task_at(measure: Measure, result: Result) -> str:
     """Return the ID of the first task whose time is at least the measure's value."""
     times = result.facts.times
-    if measure.quantity == "burst":
-        bursts = zip(times.bursts, times.burst_tasks, strict=True)
-        _, task_ids = min(burst for burst in bursts if burst[0] >= measure.value(result))
-        return max(task_ids, key=times.finished.__getitem__)
+    if measure.quantity == "total":
+        return max(times.finished, key=times.finished.__getitem__)
     seconds = times.waited if measure.quantity == "wait" else times.took
     candidates = [
         task_id for task_id in seconds if not measure.group or task_id in measure.group.task_ids(result)
@@ -303,8 +323,8 @@ def _summary(facts: RunFacts, wait: TaskWait, group: Group | None) -> kinds.Wait
     seconds = facts.workload_seconds(wait.seconds)
     if group is None:
         return kinds.Wait(task.label, seconds)
-    if group.label_of is class_of:
-        return kinds.Wait(task.label, seconds, task_class=task.task_class)
+    if group.label_of is not key_of:
+        return kinds.Wait(task.label, seconds, task_class=group.label_of(task))
     return kinds.Wait(task.label, seconds, customer=group.label_of(task))
 
 
@@ -353,7 +373,7 @@ def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None, enough: f
         ]
         if sum(wait.work[task.id] for task in outsiders) / slots > max(enough, MAJORITY * wait.seconds):
             labels = tuple(dict.fromkeys(map(group.label_of, outsiders)))
-            are_classes = group.label_of is class_of
+            are_classes = group.label_of is not key_of
             return kinds.BehindOtherGroups(_summary(facts, wait, group), len(outsiders), labels, are_classes)
     positions = {task.id: position for position, task in enumerate(facts.tasks)}
     later = [

@@ -248,6 +248,19 @@ class BehindLaterTasks(Finding):
         return f"{self.wait.text()}{place} while {plural(self.tasks, 'newer task')} went first"
 
 
+@dataclass(frozen=True)
+class LateRetry(Finding):
+    """After its ``failures``, a task waited ``seconds`` in all for the next attempt."""
+
+    task: str
+    failures: int
+    seconds: float
+
+    def text(self) -> str:
+        how_often = {1: "once", 2: "twice"}.get(self.failures, f"{self.failures:,} times")
+        return f"task {one_line(self.task)} failed {how_often}, and waited {duration(self.seconds)} to be retried"
+
+
 def _label(label: str) -> str:
     return called(one_line(label))
 
@@ -256,23 +269,11 @@ def _label(label: str) -> str:
 
 
 @dataclass(frozen=True)
-class NewcomerInEachRun(Finding):
-    """In each run, a new worker finished between ``fewest`` and ``most`` tasks."""
-
-    fewest: int
-    most: int
-
-    def text(self) -> str:
-        start = "" if self.fewest == self.most else f"{self.fewest:,} to "
-        return f"The new worker finished {start}{plural(self.most, 'task')} in each run"
-
-
-@dataclass(frozen=True)
 class NoWaiting(Finding):
     """No task waited noticeably in any run."""
 
     def text(self) -> str:
-        return "A worker was free for every task, so there was no waiting to reduce"
+        return "Every task started almost immediately, so there was no waiting to reduce"
 
 
 @dataclass(frozen=True)

@@ -6,15 +6,14 @@ from labkit.base.words import MAX_NAMED, duration, listed, plural, some
 from labkit.ledger.evidence import Evidence
 from labkit.results.one_run.run import warning
 from labkit.results.phrases import capitalized, factor_text, quoted, time_range
-from labkit.results.ranking.doubts import faults_with_victims, first_outage
-from labkit.results.ranking.focus import requested_focus
+from labkit.results.ranking.doubts import faults_with_victims
+from labkit.results.ranking.focus import ByDuration, requested_focus
 from labkit.results.ranking.measures import NOISE_SECONDS, TOTAL_TIME
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.verdict import Verdict
 from labkit.results.run_facts import notes
 from labkit.results.run_facts.fault_records import DISCONNECTION, OUTAGE, FaultRecord
-from labkit.results.verdict_wording.answer import fragile_lead
-from labkit.results.verdict_wording.chance import is_random
+from labkit.results.verdict_wording import chance
 from labkit.results.verdict_wording.word_budget import Priority, Sentence
 
 MAX_SHORT_SHARE = 0.25  # of the tasks; most random workloads have a few that are too short to time
@@ -24,7 +23,7 @@ _GOALS = {
     "time": "finish quickly",
     "finish": "finish each task soon after it's published",
     "safety": "finish every task exactly once",
-    "class": "start {} promptly",
+    "class": "finish {} promptly",
     "key": "serve {} promptly",
     "order": "keep tasks with the same key in order",
 }
@@ -67,35 +66,15 @@ def recorded_notes(results: Sequence[Result]) -> list[str]:
 def sentences(verdict: Verdict) -> Iterator[Sentence]:
     """Yield the circumstances of a comparison, apart from the runner's notes."""
     results = verdict.results
+    for text in _faults(results):
+        is_needed = verdict.unfair or any(result.facts.lost_broker for result in results)
+        yield Sentence(text, Priority.REQUIRED if is_needed else Priority.CONTEXT)
     yield from _outage(results)
-    # The headline already covers an outage that was the only fault.
-    if len(faults_with_victims(results)) > 1 or not first_outage(results):
-        for text in _faults(results):
-            yield Sentence(text, Priority.EVIDENCE if verdict.unfair else Priority.CONTEXT)
     yield from _chance_warnings(verdict)
     yield from map(Sentence, _measurement_warnings(verdict))
     yield from (Sentence(text, Priority.CONTEXT) for text in _context(verdict))
     if len(results) > 1:
         yield from map(Sentence, _guessed_goal(verdict))
-
-
-def scaler_warning(verdict: Verdict) -> str:
-    """Return a warning if a scaler's timing may reverse the winner's lead, without a period; "" otherwise."""
-    lead = fragile_lead(verdict)
-    if lead is None:
-        return ""
-    return f"A scaler's timing varies, so the lead over {quoted(lead.worse.name)} may not hold in another run"
-
-
-def outage_clause(results: Sequence[Result]) -> str:
-    """Return when the workers lost the broker, as the beginning of a headline, or "" if they never did."""
-    outage = first_outage(results)
-    if outage is None:
-        return ""
-    fault, victims = outage
-    if len(victims) < len(results):
-        return f"With {names(victims)}, {_timed(fault, victims)}"
-    return capitalized(_timed(fault, victims))
 
 
 def _timed(fault: FaultRecord, victims: Sequence[Result]) -> str:
@@ -129,20 +108,30 @@ def _outage(results: Sequence[Result]) -> Iterator[Sentence]:
         yield Sentence(f"The broker was down for {time_range(downtimes)}", Priority.CONTEXT)
     elif downtimes:
         yield Sentence(f"A restart can't be sped up, so the outage counts as {time_range(downtimes)}")
-    if outage := first_outage(results):
-        fault, interrupted = outage
-        if any(max(result.facts.arrivals.values(), default=0.0) > fault.after for result in interrupted):
-            yield Sentence("Waits leave out any time that the producer spent reconnecting")
+    if any(facts.conditions.any_queue_is("quorum") for facts in victims):
+        yield Sentence("The broker has only one node, so a quorum queue had no replica to fail over to")
+    for result in results:
+        last_arrival = max(result.facts.arrivals.values(), default=0.0)
+        if any(
+            fault.kind in (OUTAGE, DISCONNECTION) and fault.after < last_arrival
+            for fault in result.facts.faults
+        ):
+            yield Sentence("The times leave out any time that the producer spent reconnecting")
+            return
 
 
 def _chance_warnings(verdict: Verdict) -> Iterator[Sentence]:
-    """Yield why another run may differ. The sentence about a lead says itself that it may be chance."""
-    if len(verdict.winners) > 1 and is_random(verdict.winners):
-        yield Sentence("The tie may be chance")
+    """Yield why another run may have a different winner."""
+    if len(verdict.winners) > 1 and chance.is_random(verdict.winners):
+        yield Sentence("The tie may be chance, so try several seeds", gist="The tie may be chance")
+    elif close := chance.close_losers(verdict):
+        yield Sentence(f"The lead over {names(close)} may be chance", gist="The lead may be chance")
     if _may_be_timing(verdict.results):
         text = "A duplicate depends on a fault's exact timing, so another run may differ"
         yield Sentence(text, gist="Another run may differ")
-    yield Sentence(scaler_warning(verdict), gist="The lead may not hold in another run")
+    if fragile := chance.scaler_rivals(verdict):
+        text = f"A scaler's timing varies, so the lead over {names(fragile)} may not hold in another run"
+        yield Sentence(text, gist="The lead may not hold in another run")
 
 
 def _may_be_timing(results: Sequence[Result]) -> bool:
@@ -162,8 +151,8 @@ def _measurement_warnings(verdict: Verdict) -> Iterator[str]:
         yield f"{quoted(damaged[0].name)}: {warning(damaged[0].facts.counts)}"
     if damaged[1:]:
         yield f"The record has problems with {names(damaged[1:])} too"
-    if shedding := [result for result in results if result.sheds_load]:
-        yield f"The times for {names(shedding)} cover only the tasks that were done"
+    if verdict.deadline is None and any(0 < result.done < result.total for result in verdict.ranked):
+        yield "Times cover only the finished tasks"
     # A verdict on commands begins with "Judging by acks".
     is_by_acks = any(result.facts.done_word != Evidence.WORK.value for result in results)
     if is_by_acks and not about_text(results, "command"):
@@ -178,9 +167,13 @@ def _measurement_warnings(verdict: Verdict) -> Iterator[str]:
         factors = some([factor_text(factor) for factor in sorted(speed_ups)], MAX_NAMED)
         yield f"The workload ran at {factors} speed, and times are converted back"
     is_explained = verdict.doubt is not None and verdict.doubt.reason == "busy"
-    slowed = [result for result in verdict.complete if not TOTAL_TIME.is_noise(*TOTAL_TIME.bounds(result))]
-    if not is_explained and any(result.facts.was_busy for result in slowed):
+    if not is_explained and any(map(_was_slowed, verdict.ranked)):
         yield "This computer was busy, so the times may be longer than usual"
+
+
+def _was_slowed(result: Result) -> bool:
+    facts = result.facts
+    return facts.was_busy and not TOTAL_TIME.is_noise(facts.times_without_overhead.total, result.makespan)
 
 
 def _context(verdict: Verdict) -> Iterator[str]:
@@ -191,16 +184,13 @@ def _context(verdict: Verdict) -> Iterator[str]:
         customers = [quoted(label) if label else "an unnamed one" for label in sorted(busiest.labels)]
         verb = "is" if len(customers) == 1 else "are"
         yield f"{capitalized(busiest.name)} {verb} {some(customers, MAX_NAMED)}"
-    if verdict.focus == "class" and any(
-        notes.has_added_classes(result.facts.conditions) for result in results
-    ):
+    is_split = any(notes.has_added_classes(result.facts.conditions) for result in results)
+    if verdict.focus == "class" and (is_split or isinstance(verdict.groups[0].label_of, ByDuration)):
         yield notes.SPLIT_NOTE
     scaled = [result for result in results if result.facts.scaling is not None]
     lost_workers = any(fault.kind in ("crash", "stop") for result in scaled for fault in result.facts.faults)
     if lost_workers and len(scaled) < len(results):
         yield "A scaler can replace a worker that crashes or stops, but a fixed team can't"
-    if not all(result.facts.waits_are_known for result in verdict.complete):
-        yield "Waits weren't compared, because the lab couldn't see when some tasks started"
     if verdict.doubt is None and all(result.facts.head_start > NOISE_SECONDS for result in results):
         start = "the first worker connected or the scaler started" if scaled else "the first worker connected"
         yield f"The times count from when {start}"
@@ -212,5 +202,7 @@ def _guessed_goal(verdict: Verdict) -> Iterator[str]:
         return
     if requested in _GOALS:
         yield f"The focus “{requested}” doesn't apply to these tasks"
+    if verdict.deadline is not None:
+        return
     favored = verdict.groups[0].name if verdict.groups else ""
     yield f"Assumed goal: {_GOALS[verdict.focus].format(favored)}"

@@ -145,7 +145,7 @@ def _by_workers(plan: Findings) -> Iterator[str]:
 
 def _by_focus(plan: Findings) -> str:
     best = plan.recommended
-    measure = plan.comparison.verdict.measures[0]
+    measure = plan.comparison.verdict.measures[-1]
     team = team_text(best.compared)
     if plan.focus == "order":
         if best.result.out_of_order:
@@ -322,15 +322,15 @@ def _other_winner(plan: Findings) -> Iterator[str]:
     winners = [option for option in plan.options if option.result.is_among(verdict.winners)]
     if not winners or best in winners:
         return
-    advantages = {verdict.advantage(winner.result, best.result) for winner in winners}
-    advantage = advantages.pop() if len(advantages) == 1 else None
-    grounds = f" on {advantage.noun}" if advantage else ""
+    lost_on = next(
+        measure for measure in verdict.measures if not best.result.is_among(verdict.after(measure))
+    )
     rules = [f"goes by {CRITERIA[basis]}", "breaks ties by how easy a strategy is to run safely"]
     if best.fewest and not all(winner.fewest for winner in winners):
         rules.insert(0, "considers only strategies that can meet the target")
     yield (
-        f"The verdict ranks {_names(winners)} ahead of {best.name}{grounds}. The recommendation differs because it"
-        f" {listed(rules)}."
+        f"The verdict ranks {_names(winners)} ahead of {best.name} on {lost_on.noun}. The recommendation"
+        f" differs because it {listed(rules)}."
     )
 
 

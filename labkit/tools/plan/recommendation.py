@@ -5,6 +5,7 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
+from labkit.results.ranking import rule
 from labkit.results.ranking.measures import TOTAL_TIME, WAIT_95
 from labkit.results.ranking.verdict import Verdict
 from labkit.tools.plan.strategy_option import StrategyOption
@@ -37,7 +38,7 @@ def choose(options: Sequence[StrategyOption], target: Target | None, focus: str,
     if focus in GROUP_FOCUSES:
         return _by_focus(options, focus)
     if target is None:
-        leaders = TOTAL_TIME.leaders([option.result for option in options])
+        leaders = rule.leaders(TOTAL_TIME, [option.result for option in options])
         return _simplest([option for option in options if option.result.is_among(leaders)], "total time")
     on_time = [option for option in options if option.compared.on_time]
     if has_team and on_time:
@@ -95,8 +96,5 @@ def contenders(options: Sequence[StrategyOption], focus: str) -> list[StrategyOp
 
 def _by_focus(options: Sequence[StrategyOption], focus: str) -> Choice:
     chosen = contenders(options, focus)
-    verdict = Verdict([option.result for option in chosen])
-    leaders = verdict.complete
-    for measure in verdict.measures:
-        leaders = measure.leaders(leaders)
+    leaders = Verdict([option.result for option in chosen]).winners
     return _simplest([option for option in chosen if option.result.is_among(leaders)], "focus")

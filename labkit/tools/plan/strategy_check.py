@@ -85,7 +85,7 @@ class StrategyCheck:
             return None
         deciding = WAIT_95 if self.has_target else TOTAL_TIME
         if self.predicted.focus != "time":
-            deciding = self.predicted.verdict.measures[0]
+            deciding = self.predicted.verdict.measures[1]  # the one after the undone tasks
         return Agreement(self.predicted, self.measured, deciding, self.variations)
 
     def _setup(self, stretch: Stretch, measured: Comparison) -> Iterator[str]:

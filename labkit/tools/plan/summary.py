@@ -72,7 +72,7 @@ def _strategy_table(plan: Findings, options: Sequence[StrategyOption]) -> str:
         "Workers": [f"{option.compared.workers:,}" for option in options],
     }
     if plan.focus in GROUP_FOCUSES:
-        for measure in plan.comparison.verdict.measures[:2]:
+        for measure in plan.comparison.verdict.measures[1:]:  # the model finishes every task
             columns[measure.heading] = [measure.text(option.result) for option in options]
     elif plan.target is None:
         columns["Total time"] = [duration(option.compared.total_time) for option in options]
