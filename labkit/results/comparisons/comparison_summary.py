@@ -2,7 +2,7 @@
 
 from labkit.results.comparisons.comparison_table import Row, rows
 from labkit.results.ranking.measures import TOTAL_TIME, WORKER_SECONDS
-from labkit.results.ranking.rule import finish_measure
+from labkit.results.ranking.rule import finish_measures
 from labkit.results.ranking.verdict import Verdict
 
 # Shown unless they are zero for every strategy
@@ -24,7 +24,7 @@ def key_rows(verdict: Verdict) -> list[Row]:
     if verdict.price is not None:
         measures.append(verdict.price.measure)
     measures.append(TOTAL_TIME)
-    optional = [finish_measure(verdict.results, group).heading for group in (*verdict.groups, None)]
+    optional = [measure.heading for measure in finish_measures(verdict.results, verdict.groups)]
     optional.append("Out of order")
     if any(result.facts.scaling is not None for result in verdict.results):
         optional += SCALER_ROWS

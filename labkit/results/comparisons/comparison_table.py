@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from labkit.base.words import duration, natural
 from labkit.results.phrases import time_range
-from labkit.results.ranking.focus import Group, class_name, plausible_focuses
+from labkit.results.ranking.focus import Group, class_name, plausible_focuses, requested_focus
 from labkit.results.ranking.measures import (
     FINISH_95,
     FINISH_MEAN,
@@ -110,7 +110,9 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         share = verdict.measures[0]
         meaning = "the share of these tasks that finished within this time of being published"
         yield _Metric(share.heading, share.amount, share.text, meaning)
-    if verdict.focus == "order" or (results and "order" in plausible_focuses(results)):
+    # If the lab only guessed the goal, the user may care about the order after all.
+    is_guess = results and not requested_focus(results) and verdict.deadline is None
+    if verdict.focus == "order" or (is_guess and "order" in plausible_focuses(results)):
         yield _count(
             "Out of order",
             lambda result: result.out_of_order,

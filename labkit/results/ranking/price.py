@@ -14,7 +14,7 @@ from labkit.results.ranking.measures import (
     TOTAL_TIME,
     Measure,
 )
-from labkit.results.ranking.rule import finish_measure
+from labkit.results.ranking.rule import finish_measures
 from labkit.results.ranking.strategy_result import Result
 
 
@@ -35,8 +35,9 @@ def largest_price(
     # Leaving tasks undone makes any run look fast, so such a run counts only if there is no other.
     peers = [result for result in ranked if result.missing <= winners[0].missing]
     others = peers if len(peers) > 1 else ranked
-    finishes = [finish_measure(ranked, group) for group in (None, *groups)]
-    candidates = [TOTAL_TIME, *finishes, FINISH_MEAN, LONGEST_WAIT, FAILED_ATTEMPTS]
+    candidates = [TOTAL_TIME, *finish_measures(ranked, groups), LONGEST_WAIT, FAILED_ATTEMPTS]
+    if not groups:
+        candidates.append(FINISH_MEAN)
     prices = [
         Price(measure, other, winner)
         for measure, other, winner in product(candidates, others, winners)

@@ -28,6 +28,11 @@ def finish_measure(results: Sequence[Result], group: Group | None) -> Measure:
     return measures.finish_measure(max(sizes, default=0), group)
 
 
+def finish_measures(results: Sequence[Result], groups: Sequence[Group]) -> list[Measure]:
+    """Return the ``finish_measure`` of each group, or of all tasks if there are no groups."""
+    return [finish_measure(results, group) for group in groups] or [finish_measure(results, None)]
+
+
 def leaders(measure: Measure, results: Sequence[Result], *, without_overhead: bool = False) -> list[Result]:
     """Return the results that are within the margin of the best one, in their original order."""
     values = [measure.value(result) for result in results]
