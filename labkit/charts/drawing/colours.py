@@ -32,7 +32,7 @@ SHADE, FAINT = "#b5b5b5", "#ececec"  # a grey hatch, and a pale ground
 ALARM, DEEP_BLUE, DEEP_ORANGE = "#a84300", "#005b8f", "#8a5f00"  # for text
 LIGHT_BLUE, LIGHT_ORANGE = "#dcebf5", "#fcecc8"
 
-# The states of a task. Nothing else may use these colors.
+# The states of a task. In a chart that shows states, nothing else may use these colors.
 READY = BLUE
 BUFFERED = LIGHT_ORANGE
 UNACKNOWLEDGED = ORANGE
@@ -44,18 +44,19 @@ UNKNOWN = MIDDLE
 
 # For a plain measure, such as a time or a cost
 NEUTRAL = "#6c7480"
-# For classes, customers and nodes, in order of first appearance. Dark and bright colors alternate.
-SERIES = ("#9c48cc", "#a4bc28", "#724e3c", "#dcb8ff", "#c01e6c", "#ecf020")
-# The colors of strategies on a light page and on a dark page. Color-blind readers can tell any two of them apart.
+# For classes, customers and nodes, in order of first appearance: Paul Tol's "bright" palette. Its purple and red come
+# last, because they are the closest to the colors of failed and interrupted tasks, which can be in the same chart.
+SERIES = ("#4477aa", "#ccbb44", "#66ccee", "#228833", "#aa3377", "#ee6677")
+# For strategies: the Okabe-Ito palette without its yellow, which is too pale for a line. The states use the same
+# palette, so a chart colors either strategies or states.
 STRATEGY_COLORS = {
-    "purple": ("#a000b0", "#a850f8"),
-    "olive": ("#809800", "#b0e000"),
-    "teal": ("#1098b0", "#00d8e8"),
-    "pink": ("#f83088", "#f02078"),
-    "brown": ("#682800", "#f0b090"),
-    "indigo": ("#6050f8", "#7080b8"),
-    "green": ("#007000", "#00b800"),
-    "black": ("#181010", "#e8f0f8"),
+    "blue": BLUE,
+    "orange": ORANGE,
+    "green": GREEN,
+    "purple": PURPLE,
+    "sky": SKY,
+    "black": INK,
+    "vermillion": VERMILLION,
 }
 
 _DARK = {
@@ -72,7 +73,6 @@ _DARK = {
     LIGHT_ORANGE: "#43330c",
     VIOLET: "#5c5fc4",
     **dict(zip(SHADES, DARK_SHADES, strict=True)),
-    **dict(STRATEGY_COLORS.values()),
 }
 # How much of the text color each gray has on any other background
 _INK_SHARES = {PAPER: 0.0, FAINT: 0.1, PALE: 0.2, SHADE: 0.35, GREY: 0.75, INK: 1.0}
@@ -95,9 +95,9 @@ def palette_for(axes: Axes, text_color: Any) -> dict[str, str]:
 
 def ink_on(colour: str) -> str:
     """Return the colour of text on this colour."""
-    if colour in (BLUE, VERMILLION, VIOLET, STONE, NEUTRAL, *SERIES[::2]):
+    if colour in (BLUE, VERMILLION, VIOLET, STONE, NEUTRAL, SERIES[0], SERIES[3], SERIES[4]):
         return CHALK
-    return COAL if colour in (ORANGE, SKY, GREEN, PURPLE, MIDDLE, *SERIES[1::2]) else INK
+    return COAL if colour in (ORANGE, SKY, GREEN, PURPLE, MIDDLE, *SERIES) else INK
 
 
 @contextmanager

@@ -12,37 +12,36 @@ LineStyle = dict[str, Any]  # the keyword arguments of a matplotlib line
 
 # The color that each built-in strategy gets, unless a variant of it or an earlier strategy in this table has it
 USUAL_COLORS = {
-    "prefetch": "purple",
-    "round-robin": "olive",
-    "random": "pink",
-    "two-choices": "teal",
-    "shortest-queue": "brown",
-    "priority-queue": "indigo",
-    "queue-per-worker": "green",
+    "prefetch": "blue",
+    "round-robin": "orange",
+    "random": "purple",
+    "two-choices": "green",
+    "shortest-queue": "sky",
+    "priority-queue": "green",
+    "queue-per-worker": "purple",
     "polling": "black",
-    "queue-per-customer": "teal",
-    "reserved-workers": "pink",
-    "consumer-priorities": "brown",
+    "queue-per-customer": "green",
+    "reserved-workers": "purple",
+    "consumer-priorities": "sky",
     "single-active-consumer": "black",
 }
 # A run knows its strategy only by the name of the class.
 KINDS_BY_CLASS = {kind.title().replace("-", ""): kind for kind in USUAL_COLORS} | {"RandomQueue": "random"}
 DASHES = {
-    "purple": "-",
-    "olive": (0, (4, 1.2)),
-    "teal": (0, (1.2, 0.9)),
-    "pink": (0, (4, 1, 1, 1)),
-    "brown": (0, (6, 2.5)),
-    "indigo": (0, (2.2, 1.6)),
-    "green": (0, (5, 1, 1, 1, 1, 1)),
-    "black": (0, (1, 2)),
+    "blue": "-",
+    "orange": (0, (4, 1.2)),
+    "green": (0, (1.2, 0.9)),
+    "purple": (0, (4, 1, 1, 1)),
+    "sky": (0, (6, 2.5)),
+    "black": (0, (2.2, 1.6)),
+    "vermillion": (0, (5, 1, 1, 1, 1, 1)),
 }
 # Circles, crosses and upright triangles have other meanings in a study's chart.
 EXTRA_MARKERS = ("s", "v", "D", "P", "<", ">", "p", "d")
 
 
 def run_colors(runs: Sequence[Run]) -> list[str]:
-    """Return the color of each run. Up to eight runs all get different colors."""
+    """Return the color of each run. Up to seven runs all get different colors."""
     return [style["color"] for style in run_styles(runs)]
 
 
@@ -76,7 +75,7 @@ def line_styles(kinds: Sequence[str], labels: Sequence[str]) -> list[LineStyle]:
 
 def _style(color: str, marker: str) -> LineStyle:
     return {
-        "color": STRATEGY_COLORS[color][0],
+        "color": STRATEGY_COLORS[color],
         "linestyle": DASHES[color],
         "marker": marker,
         "markersize": 10,

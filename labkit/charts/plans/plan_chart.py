@@ -105,7 +105,7 @@ def _draw_lines(panel: Panel, result: Planned) -> None:
             at += top * 0.115
         label_heights.append(at)
         panel.scatter(last + margin, at, 60, style["color"], marker=style["marker"], clip_on=False)
-        panel.write(last + margin, at, label, 0.12, color=style["color"], weight="bold")
+        panel.write(last + margin, at, label, 0.12, weight="bold")
     marks = {top: duration(top)} if any(map(max, lines)) else {}
     if result.target and result.knows_waits and result.target.share == 0.95:  # the percentile of the lines
         panel.axhline(result.target.seconds, color=INK, linestyle="--", linewidth=1.6)
