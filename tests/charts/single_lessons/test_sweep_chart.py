@@ -1,6 +1,5 @@
 """The sweep shows which prefetch suits long tasks, and which suits tiny ones."""
 
-import re
 from dataclasses import replace
 
 import pytest
@@ -19,21 +18,18 @@ def comparison():
     )
 
 
-def test_the_sweep_says_which_prefetch_was_best_for_long_and_for_tiny_tasks(comparison):
+def test_the_sweep_shows_the_total_times_and_the_throughputs(comparison):
     chart = charts.sweep(comparison, comparison)
     for result in comparison:
         assert f"{result.makespan:.2f} s" in chart.sentence
         assert f"{result.throughput:,.0f}" in chart.sentence
-    assert chart.title.startswith("Long tasks are fastest with prefetch 1")
+    times, rates = ([bar.get_width() for bar in panel.patches] for panel in chart.axes)
+    assert times == [4.0, 2.5]
+    assert rates == [result.throughput for result in comparison]
     assert chart.png().startswith(b"\x89PNG")
 
 
-def test_a_sweep_without_a_difference_says_so_and_one_with_different_prefetches_is_refused(comparison):
-    one = comparison[0]
-    same = Comparison((one, replace(one, settings={**one.settings, "prefetch": 7})))
-    chart = charts.sweep(same, same)
-    assert chart.title == "The prefetch count made no difference"
-    assert [sum("best" in one.get_text() for one in panel.texts) for panel in chart.axes] == [1, 1]
+def test_comparisons_with_different_prefetch_counts_are_refused(comparison):
     with pytest.raises(UsageError):
         charts.sweep(comparison, Comparison(comparison.results[:1]))
 
@@ -49,23 +45,12 @@ def sweep_of(*times, about=None, **last_changes):
     return charts.sweep(comparison, comparison)
 
 
-def remarks(chart):
-    return [
-        re.findall(r"\((\w+)\)", " ".join(text.get_text() for text in panel.texts)) for panel in chart.axes
-    ]
-
-
-def test_a_prefetch_count_within_a_tenth_of_the_best_is_close():
-    assert remarks(sweep_of(4.3, 4.0, 4.5)) == [["close", "best"]] * 2
-
-
-def test_a_run_that_stopped_early_is_not_the_fastest():
+def test_a_run_that_stopped_early_gets_no_bar():
     chart = sweep_of(4.0, 8.0, 1.0, done=2)
-    assert remarks(chart) == [["best", "unfinished"]] * 2
-    assert "3" not in chart.title
+    assert [len(panel.patches) for panel in chart.axes] == [2, 2]
 
 
-def test_the_sweep_names_no_best_if_a_speed_up_hides_the_difference():
-    chart = sweep_of(0.02, 0.04, about={"speed_up": 1000})
-    assert remarks(chart)[0] == ["unclear", "unclear"]
-    assert chart.title.startswith("The lab can't tell")
+@pytest.mark.parametrize(("seconds", "speed_up", "rate"), [(0.004, 1, "1,500"), (4.0, 10, "0.15")])
+def test_the_throughput_is_in_the_workloads_own_time(seconds, speed_up, rate):
+    chart = sweep_of(seconds, about={"speed_up": speed_up})
+    assert [text.get_text() for text in chart.axes[1].texts] == [rate]
