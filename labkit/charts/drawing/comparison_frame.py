@@ -112,11 +112,16 @@ def time_scale(comparison: Comparison) -> TimeScale:
 
 
 def missing_label(result: Result) -> str:
-    """Return how many tasks an incomplete run is missing, and why: "7 lost"."""
-    missing = result.missing
-    reasons = {"lost": result.lost, "stranded": result.stranded, "unknown": result.facts.counts.handed_over}
-    reason = next((word for word, count in reasons.items() if count == missing), "not done")
-    return f"{missing:,} {reason}"
+    """Return how many tasks an incomplete run is missing, and why: "7 lost", or "7 lost, 1 dead-lettered"."""
+    reasons = {
+        "lost": result.lost,
+        "dead-lettered": result.dead_lettered,
+        "stranded": result.stranded,
+        "unknown": result.facts.counts.handed_over,
+    }
+    if sum(reasons.values()) != result.missing:
+        return f"{result.missing:,} not done"
+    return ", ".join(f"{count:,} {reason}" for reason, count in reasons.items() if count)
 
 
 def one_line_footnote(chart: Chart, text: str, summary: str, colour: str) -> None:

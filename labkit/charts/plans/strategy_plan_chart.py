@@ -1,23 +1,19 @@
 """Draw a plan of strategies: the chart of a race, with the recommendation as its title and the workers needed."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Any, Protocol, runtime_checkable
 
 from labkit.base.words import plural
-from labkit.charts.comparisons.comparison_chart import Stars, describe_columns, draw_columns
-from labkit.charts.comparisons.comparison_columns import (
-    MAX_COLUMNS,
-    MEASURE,
-    Column,
-    ColumnEntry,
-    columns_of,
-    wait_columns,
-)
+from labkit.charts.comparisons.bar_table import Column, Entry, describe_columns, draw_table
+from labkit.charts.comparisons.comparison_columns import column_of, measures_shown
 from labkit.charts.drawing.chart import Chart
+from labkit.charts.drawing.colours import ALARM
 from labkit.charts.drawing.comparison_frame import FROM_MODEL, framed
 from labkit.charts.drawing.target import Target
 from labkit.results.comparisons.comparison import Comparison
+from labkit.results.ranking.measures import LONGEST_WAIT, WAIT_95
+
+MAX_MEASURES = 2  # next to the number of workers
 
 
 @runtime_checkable
@@ -41,30 +37,29 @@ def strategy_plan(result: PlannedStrategies) -> Chart:
     """Draw each strategy's fewest workers and its waits, with a star on the recommended one."""
     comparison = result.comparison
     verdict = comparison.verdict
-    columns = columns_of(verdict, [None] * len(comparison))
+    measures = measures_shown(verdict)
+    shows_waits = result.target is not None and verdict.focus == "time"
+    if shows_waits:
+        measures = [WAIT_95, LONGEST_WAIT]
+    columns = [column_of(verdict, measure) for measure in measures]
+    teams = {option.compared.workers for option in result.options}
+    if shows_waits and len(teams) == 1:
+        team = plural(teams.pop(), "worker")
+        columns = [column._replace(heading=f"{column.heading} with {team}") for column in columns]
     if result.target is not None:
-        waits = wait_columns(verdict) if verdict.focus == "time" else columns
-        teams = {option.compared.workers for option in result.options}
-        if verdict.focus == "time" and len(teams) == 1:
-            team = plural(teams.pop(), "worker")
-            waits = [replace(column, heading=f"{column.heading} with {team}") for column in waits]
-        columns = [_fewest_workers(result), *waits[: MAX_COLUMNS - 1]]
+        columns = [_fewest_workers(result), *columns[:MAX_MEASURES]]
     sentence = f"{result.text} {describe_columns(comparison, columns)}"
     chart = framed(comparison, result.title.replace("`", "'"), sentence, FROM_MODEL, Target())
-    stars = Stars([result.recommended.result], "recommended")
-    return draw_columns(chart, comparison, columns, stars, baseline=None)
+    return draw_table(chart, comparison, columns, [result.recommended.result])
 
 
 def _fewest_workers(result: PlannedStrategies) -> Column:
-    least = min(option.fewest_slots for option in result.options)
     entries = []
     for option in result.options:
         fewest = option.fewest
         if fewest is None:
-            entries.append(ColumnEntry("none found", alarm=True, never_finished=True))
+            entries.append(Entry("none found", color=ALARM))
             continue
-        pools = f"({fewest.slots:,} slots)" if fewest.slots > fewest.workers else ""
-        entries.append(
-            ColumnEntry(f"{fewest.workers:,}", [(fewest.slots, MEASURE)], pools, fewest.slots == least)
-        )
+        pools = f" ({fewest.slots:,} slots)" if fewest.slots > fewest.workers else ""
+        entries.append(Entry(f"{fewest.workers:,}{pools}", fewest.slots))
     return Column(f"Workers for {result.target.text}", entries)

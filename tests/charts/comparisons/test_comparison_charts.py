@@ -5,6 +5,7 @@ from dataclasses import replace
 from xml.etree import ElementTree
 
 import pytest
+from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
 from support.charts.chart_text import words, written
 from support.charts.load_picture import axes_share
@@ -110,28 +111,17 @@ def test_every_chart_names_the_workload_and_its_source():
         assert "16 tasks · 4 workers · Source: the workers' own records" in all_text(draw())
 
 
-def test_the_verdict_has_the_headline_and_bars_for_the_median_and_the_95th_percentile():
-    comparison = simulated_runs.short_behind_long()
-    chart = charts.comparison(comparison)
-    assert chart.title == comparison.headline
-    short, long, total = chart.axes
-    assert [axes.get_title("left") for axes in chart.axes] == [
-        "Wait: short tasks",
-        "Wait: long tasks",
-        "Total time",
-    ]
-    assert [round(bar.get_width(), 1) for bar in long.patches] == [2.0, 1.0, 2.2, 1.1, 3.0, 1.5]
-    assert [round(bar.get_width(), 1) for bar in total.patches] == [3.3, 3.3, 4.0]
-    assert short.get_xlim() == pytest.approx(long.get_xlim())
-    assert "★" not in all_text(chart), "a trade-off has no winner"
+def test_a_band_of_the_timeline_is_as_long_as_its_label_says():
+    late = simulated("late", workload(1.0, 1.0), 1, head_start=5.0)
+    chart = charts.timeline(Comparison((late,)))
+    assert "2.0 s" in words(chart)
+    bars = [bars for bars in chart.axes[0].collections if isinstance(bars, PolyCollection)]
+    assert max(path.vertices[:, 0].max() for row in bars for path in row.get_paths()) == pytest.approx(2.0)
 
 
-def test_an_incomplete_run_gets_neither_a_short_bar_nor_a_star():
+def test_an_incomplete_run_gets_no_star_and_is_marked_in_every_chart():
     comparison = simulated_runs.crash()
     chart = charts.comparison(comparison)
-    lossy, complete, stranding = (bar.get_width() for bar in chart.axes[1].patches)
-    assert lossy == stranding > complete == 6.0
-    assert {"14 (10 lost)", "19 (5 stranded)", "incomplete"} <= set(words(chart))
     assert [text for text in words(chart) if "★" in text] == ["★ prefetch 1"]
     assert "worker-1 was killed after 1.0 s" in all_text(chart)
     timeline = words(charts.timeline(comparison))
@@ -161,7 +151,7 @@ def test_plain_runs_are_compared_with_an_ideal_unless_they_beat_it():
     runs = dict(zip(["slow", "fast"], took(3.0, 2.0).runs, strict=True))
     chart = charts.comparison(runs, ideal={"slow": 2.5, "fast": 2.5})
     assert [text for text in words(chart) if "★" in text] == ["★ fast"]
-    assert "ideal: 2.5 s (calculated)" in words(chart)
+    assert {x for line in chart.axes[0].lines for x in line.get_xdata()} == {2.5}
     assert {round(y) for line in chart.axes[0].lines for y in line.get_ydata()} == {0}, (
         "only in the first row"
     )

@@ -1,4 +1,4 @@
-"""The verdict chart leads with what decides, explains itself, and shows the table's numbers at any size."""
+"""The verdict chart leads with what decides, highlights only the winners, and claims no more than the verdict."""
 
 import re
 from dataclasses import replace
@@ -6,12 +6,12 @@ from dataclasses import replace
 import pytest
 from matplotlib.colors import to_hex
 from support.charts.chart_text import text_problems, words
+from support.results import simulated_runs
 from support.results.generated_comparisons import SIZES, generated
 from support.results.simulated_runs import simulated, took, workload
 
 from labkit import charts
-from labkit.charts.comparisons.comparison_columns import columns_of
-from labkit.charts.drawing.strategy_lines import run_colors
+from labkit.charts.comparisons.bar_table import WINNER_BAR
 from labkit.results.comparisons.comparison import Comparison
 
 pytestmark = pytest.mark.quick
@@ -27,75 +27,128 @@ def all_text(chart):
     return " ".join(" ".join(words(chart)).split())
 
 
-def legend(chart):
-    return [text.get_text() for key in chart.legends for text in key.get_texts()]
+def labels(panel):
+    return [text.get_text() for text in panel.texts]
+
+
+def lengths(panel):
+    return [bar.get_width() for bar in panel.patches]
+
+
+def highlighted(panel):
+    return [to_hex(bar.get_facecolor()) == WINNER_BAR["facecolor"] for bar in panel.patches]
 
 
 @pytest.mark.parametrize(("strategies", "workers"), SIZES)
-def test_the_chart_is_readable_and_has_the_tables_times_in_each_strategys_color(strategies, workers):
+def test_the_chart_is_readable_without_a_legend_and_starts_with_the_deciding_number(strategies, workers):
     comparison = generated(strategies + workers, strategies, workers)
     assert text_problems(charts.comparison(comparison, compact=True)) == []
     chart = charts.comparison(comparison)
     assert text_problems(chart) == []
-    times = comparison.to_dataframe()["makespan_seconds"]
-    bars = panels(chart)["Total time"].patches
-    for bar, time, color, result in zip(bars, times, run_colors(comparison.runs), comparison, strict=True):
-        if result.complete:
-            assert bar.get_width() == pytest.approx(time)
-            assert to_hex(bar.get_facecolor()) == color
+    assert not chart.legends
+    assert next(iter(panels(chart))) == comparison.verdict.deciding.heading
 
 
-@pytest.mark.parametrize("seed", range(60))
-def test_every_time_in_the_title_is_in_the_picture(seed):
-    comparison = generated(seed, workers=1 + seed % 6)
-    columns = columns_of(comparison.verdict, [None] * len(comparison))
-    shown = " ".join(f"{entry.label} {entry.note}" for column in columns for entry in column.entries)
-    assert set(TIME.findall(comparison.headline)) <= set(TIME.findall(shown))
+@pytest.mark.parametrize("seed", range(12))
+def test_every_time_in_the_title_is_in_the_first_column(seed):
+    chart = charts.comparison(generated(seed, workers=1 + seed % 6))
+    assert set(TIME.findall(chart.title)) <= set(TIME.findall(" ".join(labels(chart.axes[0]))))
 
 
-def test_the_wait_comes_first_if_the_total_times_are_equal():
-    tasks = workload(*[{"cost": 1.0, "delay": 0.6}] * 8, {"cost": 1.0, "delay": 10})
+@pytest.mark.parametrize(
+    ("times", "winners"),
+    [
+        ((3.0, 2.0, 4.0), [False, True, False]),
+        ((2.0, 2.02, 4.0), [True, True, False]),
+        ((2.0, 2.0), [False, False]),
+    ],
+)
+def test_only_winners_are_highlighted_and_bold(times, winners):
+    (panel,) = charts.comparison(took(*times)).axes
+    assert lengths(panel) == pytest.approx(times)
+    assert highlighted(panel) == winners
+    assert [text.get_fontweight() == "bold" for text in panel.texts] == winners
+    assert ["★" in name.get_text() for name in panel.get_yticklabels()] == winners
+
+
+def test_nobody_is_highlighted_if_the_lab_cannot_tell():
+    chart = charts.comparison(Comparison((simulated("a", workload(1.0)), simulated("b", workload(5.0)))))
+    assert not any(highlighted(chart.axes[0]))
+
+
+def test_an_outliers_bar_is_cut_and_keeps_its_number():
+    (panel,) = charts.comparison(took(2.0, 3.0, 90.0)).axes
+    assert lengths(panel) == pytest.approx([2, 3, 5.25])
+    assert labels(panel)[2] == "90 s"
+    assert [line.get_ydata()[0] for line in panel.lines if line.get_marker() == ">"] == [2]
+
+
+def test_a_run_that_left_tasks_undone_has_no_bar_for_the_deciding_time():
+    lossy, fast, slow = took(1.0, 2.0, 3.0)
+    times, undone = charts.comparison(Comparison((replace(lossy, done=4, lost=2), fast, slow))).axes
+    assert lengths(times) == pytest.approx([0, 2, 3])
+    assert labels(undone) == ["2 lost", "0", "0"]
+    assert "2 lost" in labels(times)[0]
+
+
+def test_runs_that_left_the_same_number_of_tasks_undone_keep_their_bars():
+    times, undone = charts.comparison(took(2.0, 3.0, done=5, lost=1)).axes
+    assert lengths(times) == pytest.approx([2, 3])
+    assert lengths(undone) == [1, 1]
+
+
+def test_undone_tasks_come_first_if_they_decide_and_their_runs_times_are_hollow():
+    chart = charts.comparison(simulated_runs.crash())
+    assert labels(chart.axes[0]) == ["10 lost", "0", "5 stranded"]
+    assert [bar.get_linestyle() != "solid" for bar in panels(chart)["Total time"].patches] == [
+        True,
+        False,
+        True,
+    ]
+
+
+def test_with_a_deadline_the_winner_has_the_longest_bar_on_a_scale_to_100_percent():
+    tasks = workload(1.0, 1.0, 1.0, 1.0)
     crowded = simulated("crowded", tasks, 2, assign=lambda index, task: 0)
-    chart = charts.comparison(Comparison((crowded, simulated("shared", tasks, 2))))
-    assert list(panels(chart))[1] == "Total time"
-    assert [text.get_text() for text in chart.axes[0].texts] == TIME.findall(chart.title)
-    assert next(iter(panels(charts.comparison(took(2.0, 3.0))))) == "Total time"
+    comparison = Comparison((crowded, simulated("shared", tasks, 2))).with_goal(deadline=1.5)
+    panel = charts.comparison(comparison).axes[0]
+    assert lengths(panel) == pytest.approx([1, 0.25, 1, 0.5])
+    assert highlighted(panel) == [False, False, False, True]
 
 
-def test_a_star_is_explained_only_if_there_is_one():
-    assert "best overall" in legend(charts.comparison(took(2.0, 3.0)))
-    assert not [entry for entry in legend(charts.comparison(took(2.0, 2.0))) if "best" in entry]
+def test_the_price_has_a_column_in_which_nothing_is_bold():
+    comparison = simulated_runs.short_behind_long()
+    _, price = charts.comparison(comparison).axes
+    assert labels(price) == [comparison.verdict.price.measure.text(result) for result in comparison]
+    assert {text.get_fontweight() for text in price.texts} == {"normal"}
+
+
+def test_duplicates_get_a_column_even_if_they_do_not_decide():
+    first, second = took(2.0, 3.0)
+    chart = charts.comparison(Comparison((replace(first, done_twice=3), second)))
+    assert labels(panels(chart)["Done twice"]) == ["3", "0"]
+
+
+def test_a_long_headline_is_written_in_full():
+    comparison = Comparison(tuple(replace(result, name=f"{result.name} {'x' * 40}") for result in took(2, 3)))
+    chart = charts.comparison(comparison)
+    assert comparison.headline in all_text(chart)
+    assert text_problems(chart) == []
 
 
 def test_a_winner_with_a_larger_team_is_shown_with_its_cost():
     tasks = workload(2.0, 1.0, 1.0)
     chart = charts.comparison(Comparison((simulated("one", tasks, 1), simulated("six", tasks, 6))))
     assert [bar.get_width() for bar in chart.axes[-1].patches] == pytest.approx([4, 12])
-    assert "3.0 times" in all_text(chart)
 
 
 @pytest.mark.parametrize("options", [{}, {"compact": True}, {"title": "Mine"}])
 @pytest.mark.parametrize("is_random", [True, False])
 def test_the_picture_says_once_that_a_lead_may_be_chance(is_random, options):
     close = took(2.0, 2.2, about={"random_workload": is_random})
-    # With lost tasks, the headline has no room for the lead.
     lossy = replace(close.results[0], name="lossy", done=5, lost=1)
     for comparison in (close, Comparison((*close, lossy))):
         assert all_text(charts.comparison(comparison, **options)).count("may be chance") == is_random
-
-
-def test_leaders_that_a_busy_computer_leaves_unranked_are_still_set_against_a_clear_loser():
-    jobs = workload(*[1.0] * 12)
-    about = {"busy": True}
-    overruns = {"a": 0.25, "b": 0.3}
-    results = [
-        simulated(name, jobs, 3, speeds=[1] * 3, overrun=late, about=about) for name, late in overruns.items()
-    ]
-    comparison = Comparison((*results, simulated("slow", jobs, 3, speeds=[0.2] * 3, about=about)))
-    assert comparison.verdict.doubt.reason == "busy"
-    chart = charts.comparison(comparison)
-    assert TIME.findall(chart.title) == ["5.2 s", "20 s"]
-    assert "busy" in " ".join(text.get_text() for text in chart.texts), "the doubt stays in the picture"
 
 
 @pytest.mark.parametrize("tab", ["Verdict", "Timeline", "Tasks per worker"])

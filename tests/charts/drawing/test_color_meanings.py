@@ -8,7 +8,6 @@ from matplotlib.colors import to_hex
 from support.charts.color_vision import contrast, distance, hue_difference, worst_distance
 
 from labkit import Strategy, charts, tasks
-from labkit.charts.comparisons import comparison_columns
 from labkit.charts.drawing import colours
 from labkit.charts.drawing.chart import Style
 from labkit.charts.drawing.strategy_lines import USUAL_COLORS, line_styles, run_colors
@@ -71,11 +70,11 @@ def drawn_lines(strategies, vary=None):
         (colours.BUFFERED, ":is(.held, .forgotten)", STYLES["waiting"], "held"),
         (colours.UNACKNOWLEDGED, ".work", STYLES["running"], "held"),
         (colours.DONE, ".done", STYLES["finished"], "done"),
-        (colours.DONE, ".done", comparison_columns.DONE, "acked"),
+        (colours.DONE, ".done", STYLES["acknowledged"], "acked"),
         (colours.REDELIVERED, ':not([data-badge=""], .sliver)::after', STYLES["redelivered"], "redone"),
         (colours.FAILED, ":is(.dead, .retrying)", STYLES["failed"], "dead-lettered"),
-        (colours.TROUBLE, ":is(.lost, .rejected)", comparison_columns.LOST, "lost"),
-        (colours.TROUBLE, ".twice:not(.sliver)::after", comparison_columns.TWICE, "done twice"),
+        (colours.TROUBLE, ":is(.lost, .rejected)", STYLES["crashed"], "lost"),
+        (colours.TROUBLE, ".twice:not(.sliver)::after", effects_chart.REPEATED, "done twice"),
     ],
 )
 def test_the_animation_the_charts_and_the_table_agree_on_each_state(themed, state, selector, bar, cell):
@@ -102,13 +101,11 @@ def test_plain_measures_are_neutral():
     [
         list(STYLES.values()),
         [comparison_timeline.IN_ORDER, comparison_timeline.OVERTAKEN, STYLES["crashed"], STYLES["failed"]],
-        [comparison_columns.DONE, comparison_columns.LOST, comparison_columns.STRANDED],
-        [comparison_columns.MEDIAN, comparison_columns.P95],
         [effects_chart.ONCE, effects_chart.REPEATED, effects_chart.MISSING],
         [Style("", color) for color in (*colours.SERIES[:3], colours.MIDDLE)],
         [Style("", color) for color in STATES if color != colours.READY],
     ],
-    ids=["timeline", "order", "outcomes", "percentiles", "effects", "classes", "too thin for hatches"],
+    ids=["timeline", "order", "effects", "classes", "too thin for hatches"],
 )
 def test_color_blind_readers_can_tell_the_bars_of_a_chart_apart(themed, styles):
     # An unknown stretch has a dashed outline and says what it is.

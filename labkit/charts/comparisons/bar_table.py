@@ -1,0 +1,142 @@
+"""Draw a table of bars, with a row for each strategy, a column for each number, and the winners highlighted."""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from labkit.charts.drawing.chart import LABEL_GAP, Chart, Panel
+from labkit.charts.drawing.colours import BLUE, FAINT, INK, MIDDLE, PAPER, SHADE
+from labkit.charts.drawing.comparison_frame import TWO_LINES, has_long_names, row_names
+from labkit.charts.drawing.cut_axis import axis_limit, mark_cut
+from labkit.charts.drawing.text_metrics import SMALL, fit, width_of
+from labkit.results.comparisons.comparison import Comparison, Result
+from labkit.results.phrases import quoted
+
+WINNER = "★"
+WINNER_BAR: dict[str, Any] = {"facecolor": BLUE, "linewidth": 0}
+OTHER_BAR: dict[str, Any] = {"facecolor": SHADE, "linewidth": 0}
+PARTIAL_BAR: dict[str, Any] = {"facecolor": PAPER, "edgecolor": MIDDLE, "linestyle": ":", "linewidth": 1.5}
+THICKNESS = 0.62  # of a row
+MAX_WRAPPED_ROWS = 8  # strategies for whose long names a full-size chart grows taller
+MAX_WRAPPED_COMPACT_ROWS = 4
+MAX_HEADING_LINES = 3
+FIRST_COLUMN_WEIGHT = 2.5  # times as much of the spare room as any other column
+
+# All in inches
+ROW_HEIGHT = 0.56
+MIN_ROW_HEIGHT = 0.26
+PANEL_MARGIN = 0.3  # that the layout leaves beside each column, and beside the names
+MAX_HEADING_WIDTH = 5.0
+MIN_BAR_ROOM = 0.25
+ARROW_ROOM = 0.05
+
+
+class Entry(NamedTuple):
+    """What a column shows of one strategy: a ``label`` in this ``color``, after a bar of this ``length``.
+
+    A bar that ``is_partial`` leaves out tasks that the others include, so it is only outlined. ``ideal`` is where a
+    line crosses the bar.
+    """
+
+    label: str
+    length: float = 0.0
+    color: str = INK
+    is_partial: bool = False
+    ideal: float | None = None
+
+
+class Column(NamedTuple):
+    """One number for all strategies. The axis reaches at least ``min_scale``, and that of a share ends at 100%."""
+
+    heading: str
+    entries: Sequence[Entry]
+    min_scale: float = 0.0
+    is_share: bool = False
+
+
+def describe_columns(comparison: Comparison, columns: Sequence[Column]) -> str:
+    """Return every number in these columns, as sentences."""
+    sentences = []
+    for column in columns:
+        pairs = zip(column.entries, comparison, strict=True)
+        values = [f"{entry.label} with {quoted(result.name)}" for entry, result in pairs]
+        sentences.append(f"{column.heading}: {'; '.join(values)}.")
+    return " ".join(sentences)
+
+
+def draw_table(
+    chart: Chart, comparison: Comparison, columns: Sequence[Column], winners: Sequence[Result]
+) -> Chart:
+    """Fill a framed chart with these columns, of which the first is the most important, and return the chart."""
+    won = [result.is_among(winners) for result in comparison]
+    max_rows = MAX_WRAPPED_COMPACT_ROWS if chart.compact else MAX_WRAPPED_ROWS
+    is_crowded = chart.compact or len(columns) > 2
+    wraps = len(comparison) <= max_rows and (has_long_names(comparison) or len(columns) > 2)
+    names = row_names(comparison, TWO_LINES if wraps else MIN_ROW_HEIGHT, compact=is_crowded)
+    names = [f"{WINNER} {name}" if has_won else name for name, has_won in zip(names, won, strict=True)]
+    name_width = max(width_of(line) for name in names for line in name.split("\n"))
+    room = chart.width - name_width - PANEL_MARGIN * (len(columns) + 1)
+    widths = _column_widths(chart, columns, room)
+    panels = chart.panels(1, len(columns), width_ratios=widths)
+    for panel, column, width in zip(panels, columns, widths, strict=True):
+        panel.rows([""] * len(comparison), 1.0)
+        panel.head(column.heading, width, fontsize=SMALL, linespacing=1.0)
+    panels[0].name_rows(range(len(names)), names, linespacing=1.0)
+    min_row_height = TWO_LINES if any("\n" in name for name in names) else MIN_ROW_HEIGHT
+    chart.arrange(ROW_HEIGHT * len(names), min_row_height * len(names))
+    for panel, column in zip(panels, columns, strict=True):
+        _draw_column(panel, column, won, is_first=panel is panels[0])
+    return chart
+
+
+def _column_widths(chart: Chart, columns: Sequence[Column], room: float) -> list[float]:
+    """Return the columns' shares of ``room`` inches. Their headings wrap as far as it takes to leave room for bars."""
+    for lines in range(1, MAX_HEADING_LINES + 1):
+        needed = [
+            max(_label_room(column.entries) + MIN_BAR_ROOM, _heading_width(column.heading, lines))
+            for column in columns
+        ]
+        if sum(needed) <= (0.8 if lines == 1 else 1) * room:
+            break
+    chart.require_room(sum(needed) <= room)
+    weights = [FIRST_COLUMN_WEIGHT] + [1.0] * (len(columns) - 1)
+    spare = max(0.0, room - sum(needed)) / sum(weights)
+    return [need + spare * weight for need, weight in zip(needed, weights, strict=True)]
+
+
+def _heading_width(heading: str, lines: int) -> float:
+    """Return the inches that a heading needs on this many lines."""
+    words = heading.split()
+    width = min(max(width_of(word, bold=True) for word in words), MAX_HEADING_WIDTH)
+    while width < MAX_HEADING_WIDTH:
+        wrapped = fit(heading, width, bold=True)
+        if len(wrapped) <= lines and " ".join(wrapped).split() == words:
+            break
+        width += 0.1
+    return width
+
+
+def _label_room(entries: Sequence[Entry]) -> float:
+    return LABEL_GAP + ARROW_ROOM + max((width_of(entry.label, bold=True) for entry in entries), default=0.0)
+
+
+def _draw_column(panel: Panel, column: Column, won: Sequence[bool], is_first: bool) -> None:
+    barred = [entry for entry in column.entries if entry.length or column.is_share]
+    ends = [max(entry.length, entry.ideal or 0.0) for entry in barred]
+    limit = max(axis_limit(ends, column.min_scale), column.min_scale) or 1.0
+    width = panel.inches[0]
+    panel.set_xlim(0, limit * width / max(width - _label_room(barred), MIN_BAR_ROOM))
+    for row, (entry, has_won) in enumerate(zip(column.entries, won, strict=True)):
+        style = WINNER_BAR if has_won else OTHER_BAR
+        end = min(entry.length, limit)
+        if column.is_share:
+            panel.barh(row, limit, THICKNESS, facecolor=FAINT, linewidth=0)
+        panel.barh(row, end, THICKNESS, **(PARTIAL_BAR if entry.is_partial else style))
+        if entry.ideal and entry.ideal <= limit:
+            edges = [row - 0.45, row + 0.45]
+            panel.plot([entry.ideal] * 2, edges, color=INK, linestyle=(0, (2.5, 1.2)), linewidth=1.8)
+        # Being the winner's doesn't make a price or a cost the best of its column.
+        text_style = {"color": entry.color, "weight": "bold" if has_won and is_first else "normal"}
+        if entry.length > limit:
+            mark_cut(panel, end, row, entry.label, thickness=THICKNESS, side="right", **text_style)
+        else:
+            panel.label(limit if column.is_share else end, row, entry.label, **text_style)
