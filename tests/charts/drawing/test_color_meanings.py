@@ -74,7 +74,7 @@ def drawn_lines(strategies, vary=None):
         (colours.REDELIVERED, ':not([data-badge=""], .sliver)::after', STYLES["redelivered"], "redone"),
         (colours.FAILED, ":is(.dead, .retrying)", STYLES["failed"], "dead-lettered"),
         (colours.TROUBLE, ":is(.lost, .rejected)", STYLES["crashed"], "lost"),
-        (colours.TROUBLE, ".twice:not(.sliver)::after", effects_chart.REPEATED, "done twice"),
+        (colours.TROUBLE, ".twice:not(.sliver)::after", comparison_timeline.OVERTAKEN, "done twice"),
     ],
 )
 def test_the_animation_the_charts_and_the_table_agree_on_each_state(themed, state, selector, bar, cell):
