@@ -9,6 +9,7 @@ from labkit.errors import UsageError
 Target = Literal["worker", "connection", "team", "broker"]
 
 JOIN = "join"
+FAIL = "fail"
 DELAY = 0.2  # seconds, each way
 BANDWIDTH = 500  # bytes per second, each way: about two small messages
 
@@ -41,7 +42,7 @@ class FaultKind:
 
     @property
     def needs_worker(self) -> bool:
-        """False for a fault that hits the broker or adds a worker."""
+        """False for a fault that hits the broker or the whole team."""
         return self.target in ("worker", "connection")
 
 
@@ -61,6 +62,8 @@ _KINDS = (
               "{worker} doubles its speed", "{worker} sped up", speed_factor=2.0),
     FaultKind(JOIN, "team", "Add worker", "Start one more worker",
               "another worker joins", "{worker} joined", ("add a worker",)),
+    FaultKind(FAIL, "team", "Fail every task", "Make every attempt fail for a while, as when a database is down",
+              "every task fails", "tasks started failing", in_menus=False),
     FaultKind("cut", "connection", "Cut connection", "Cut the connection, as a failing network does",
               "{worker}'s connection is cut", "{worker}'s connection was cut"),
     FaultKind("disconnect", "connection", "Close connection", "Close the connection without the AMQP handshake",

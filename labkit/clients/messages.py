@@ -23,6 +23,7 @@ class ReceivedMessage(NamedTuple):
     properties: BasicProperties
     body: bytes
     redelivered: bool
+    queue: str = ""  # only a worker with retries needs to know
 
 
 def death_history(headers: Mapping[str, Any] | None) -> str | None:

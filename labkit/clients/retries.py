@@ -1,7 +1,7 @@
 """Queues in which failed tasks wait for another attempt, and one for tasks that are given up."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 # The command line loads this module with the worker's settings, before pika is installed.
 lazy from pika.spec import BasicProperties
@@ -13,7 +13,9 @@ lazy from labkit.ledger import Kind
 
 ATTEMPT = "x-attempt"  # the header that counts the failed attempts
 ERROR, ATTEMPTS = "x-error", "x-attempts"  # of a parked message: the last error, and how often it was tried
+MAX_ATTEMPTS = 1000
 MAX_ERROR_LENGTH = 500  # characters of the error in a header
+SOURCE_QUEUE = "{queue}"  # as ``Retries.queue``, it stands for whichever queue a task came from
 
 
 @dataclass(frozen=True)
@@ -44,7 +46,7 @@ class Retries:
             )
         for delay in self.delays:
             checks.number("A delay", delay, above=0)
-        checks.whole("limit", self.limit, 1, 1000)
+        checks.whole("limit", self.limit, 1, MAX_ATTEMPTS)
 
     def waiting_room(self, delay: float) -> str:
         """Return the name of the queue in which tasks wait for ``delay`` seconds."""
@@ -55,6 +57,18 @@ class Retries:
         """The name of the queue that holds the tasks that won't be retried."""
         return f"{self.queue}.parked"
 
+    @property
+    def total_delay(self) -> float:
+        """How many seconds a task spends in the retry queues if it fails at every attempt."""
+        return sum(self._delay_after(attempt) for attempt in range(1, self.limit))
+
+    def _delay_after(self, attempt: int) -> float:
+        return self.delays[min(attempt, len(self.delays)) - 1]
+
+    def for_queue(self, queue: str) -> Retries:
+        """Return the retries of a task that came from this queue."""
+        return replace(self, queue=queue) if self.queue == SOURCE_QUEUE else self
+
     def after(self, properties: BasicProperties, error: BaseException) -> Step:
         """Return where to republish a message whose task has failed with this error."""
         tried = attempts(properties) + 1
@@ -62,8 +76,7 @@ class Retries:
             reason = f"{type(error).__name__}: {checks.error_text(error)}"
             headers = {ERROR: reason[:MAX_ERROR_LENGTH], ATTEMPTS: tried}
             return Step(self.parked, headers, Kind.DEAD_LETTERED)
-        delay = self.delays[min(tried, len(self.delays)) - 1]
-        return Step(self.waiting_room(delay), {ATTEMPT: tried}, Kind.DELAYED)
+        return Step(self.waiting_room(self._delay_after(tried)), {ATTEMPT: tried}, Kind.DELAYED)
 
 
 def attempts(properties: BasicProperties) -> int:
@@ -77,7 +90,7 @@ def check_retries(retries: object, worker: str, queues: Sequence[str]) -> None:
         return
     if not isinstance(retries, Retries):
         raise checks.refused("retries", retries, "Use the object that lab.retries(queue, …) returns.")
-    if len(queues) > 1:
+    if len(queues) > 1 and retries.queue != SOURCE_QUEUE:
         raise UsageError(
             f"{worker} uses retries and consumes from {len(queues)} queues, but every retried task"
             f" would return to {retries.queue}.",

@@ -12,8 +12,10 @@ from labkit.base import checks
 from labkit.clients.event_loop import PausableTimer
 from labkit.clients.link import Callback, Link
 from labkit.clients.messages import ReceivedMessage
+from labkit.clients.planned_failures import PlannedFailures
 from labkit.clients.slots import Slot, Slots
 from labkit.clients.worker_settings import CrashWhen, WorkerSettings
+from labkit.errors import TaskError
 from labkit.ledger import Kind
 from labkit.ledger.session import Session
 from labkit.tasks import Task
@@ -25,6 +27,14 @@ COUNT_DOTS = HANDLERS["dots"]  # it computes nothing
 def awaited(result: object) -> object:
     """Return what a user's function returned. If that was an ``async def`` function, run it to its end first."""
     return asyncio.run(result) if isinstance(result, CoroutineType) else result
+
+
+def _described(error: BaseException) -> str:
+    """Return an error as the last line of a traceback has it. A TaskError's message says enough without its type."""
+    message = checks.error_text(error)
+    if isinstance(error, TaskError):
+        return message
+    return f"{type(error).__name__}: {message}" if message else type(error).__name__
 
 
 class HandlerCall(NamedTuple):
@@ -57,6 +67,7 @@ class TaskRunner:
         link: Link,
         session: Session,
         settings: WorkerSettings,
+        failures: PlannedFailures,
         *,
         on_result: Callable[[Task, object], None],
         on_done: Callable[[Slot], None],
@@ -71,6 +82,7 @@ class TaskRunner:
         self.lock = threading.Lock()
         self._link = link
         self._session = session
+        self._failures = failures
         self._on_result = on_result
         self._on_done = on_done
         self._on_failure = on_failure
@@ -98,6 +110,7 @@ class TaskRunner:
             or self.waiting
             or self.paused
             or self.crashed
+            or self._failures.is_used
             or number == self.settings.crash_in
         ):
             return False
@@ -119,7 +132,7 @@ class TaskRunner:
             slot.handler_running = False
             if self.crashed:
                 return
-            self._session.failed(slot.delivery.task_id, slot.delivery.tag, checks.error_text(error))
+            self._session.failed(slot.delivery.task_id, slot.delivery.tag, _described(error))
         self._on_failure(slot, error)
 
     def _set_timer(self, seconds: float, speed: float, slot: Slot, call: HandlerCall | None) -> None:
@@ -143,10 +156,14 @@ class TaskRunner:
             if self.paused:
                 self._set_timer(0.0, 0.0, slot, call)
                 return
-            slot.handler_running = call is not None
-            if call is None:
-                self._session.finished(slot.delivery.task_id, slot.delivery.tag)
-        if call is None:
+            failure = self._failures.error_for(slot.delivery.task_id) if self._failures.is_used else None
+            if failure is None:
+                slot.handler_running = call is not None
+                if call is None:
+                    self._session.finished(slot.delivery.task_id, slot.delivery.tag)
+        if failure is not None:
+            self.fail(slot, failure)
+        elif call is None:
             self._succeed(slot)
         elif call.own_thread or (may_block and self.slots.count > 1):
             threading.Thread(

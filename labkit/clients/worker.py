@@ -34,6 +34,7 @@ from labkit.clients.intake import (
 )
 from labkit.clients.link import SEND_POLL_INTERVAL, Callback, Link, unexpected_failure, wait_for_exit
 from labkit.clients.messages import ReceivedMessage, death_history
+from labkit.clients.planned_failures import PlannedFailures
 from labkit.clients.recorded_setup import setup_of
 from labkit.clients.redeliveries import LateResults, MessageNames
 from labkit.clients.republisher import Republisher, Step
@@ -90,6 +91,7 @@ class Worker(threading.Thread):
         ledger: Where to record what the worker does. By default, the worker gets a new ledger.
         listener: A ``Listener`` to notify, in the worker's thread, as tasks start, finish and fail.
         on_event: A function to call instead of a listener, with the name of each event and its details.
+        failures: Which attempts the lab makes fail, for a comparison's failing tasks and the fault ``"fail"``.
         settings: All settings as one value. Any that you pass separately take precedence.
 
     Attributes:
@@ -123,6 +125,7 @@ class Worker(threading.Thread):
         ledger: Ledger | None = None,
         listener: Listener | None = None,
         on_event: Callable[[str, object], None] | None = None,
+        failures: PlannedFailures | None = None,
         settings: WorkerSettings | None = None,
         **changes: Any,
     ) -> None:
@@ -166,6 +169,7 @@ class Worker(threading.Thread):
             self._link,
             self._session,
             settings,
+            failures or PlannedFailures(),
             on_result=functools.partial(self._notify, "done"),
             on_done=self._on_done,
             on_failure=self._on_failure,
@@ -305,7 +309,12 @@ class Worker(threading.Thread):
             return
         note = death_history(properties.headers) if properties.headers else None
         self._session.delivered(task_id, tag, redelivered=method.redelivered, note=note)
-        self._runner.waiting.append(ReceivedMessage(tag, task_id, properties, body, method.redelivered))
+        queue = ""
+        if self.settings.retries is not None and self._intake is not None:
+            queue = self._intake.queue_of(method)
+        self._runner.waiting.append(
+            ReceivedMessage(tag, task_id, properties, body, method.redelivered, queue)
+        )
         self._fill_slots()
 
     # --- 3. work -----------------------------------------------------------------------------
@@ -412,7 +421,7 @@ class Worker(threading.Thread):
         if can_answer and self._republisher is not None:
             step = Step(self.settings.dead_letter_queue or "", {}, Kind.DEAD_LETTERED)
             if self.settings.retries is not None:
-                step = self.settings.retries.after(message.properties, error)
+                step = self.settings.retries.for_queue(message.queue).after(message.properties, error)
             self._republisher.publish(message, error, step)  # _on_republished follows
             self._free_slot(slot)
             return

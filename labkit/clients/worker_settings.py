@@ -47,6 +47,7 @@ MIN_POLL_INTERVAL = 0.005  # seconds
 POLLING = threads_only(speed_up=SCALED, noun="a polling interval", min_seconds=MIN_POLL_INTERVAL)
 SPEED = Support(command=WARNED, code=COMMENT, noun="the workers' speeds")
 ON_FAILURE = Support(command=WARNED, model=WARNED, code=COMMENT)  # nothing fails in the model
+RETRIES = threads_only(model=WARNED, speed_up=SCALED, noun="retries with delays")
 
 
 def _priority(name: str, value: Any) -> int | None:
@@ -211,7 +212,7 @@ class WorkerSettings(TeamSettings):
     retries: Retries | None = setting(
         None,
         "a `Retries` object, to retry failed tasks after a delay instead of applying `on_error`",
-        threads_only(model=WARNED, speed_up=REFUSED, noun="retries with delays"),
+        RETRIES,
     )
     priority: int | None = setting(
         None,

@@ -8,6 +8,7 @@ from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.redaction import Command
 from labkit.base.words import some
+from labkit.compare.failing_tasks import check_shares
 from labkit.compare.model import refusals
 from labkit.compare.racing.worker_kinds import check_kind
 from labkit.compare.scenarios import FOCUSES, Scenario, scenario_of
@@ -37,6 +38,8 @@ def checked_setup(
     seconds_per_dot: float | None = None,
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
+    fail_once: float | None = None,
+    fail_always: float | None = None,
     focus: str | None = None,
     deadline: float | None = None,
     title: str | None = None,
@@ -75,6 +78,9 @@ def checked_setup(
     has_scenario_tasks = workload is None and scenario is not None
     if title is None:
         title = base.title if has_scenario_tasks else ""
+    fail_once = base.fail_once if fail_once is None else fail_once
+    fail_always = base.fail_always if fail_always is None else fail_always
+    check_shares(fail_once, fail_always)
     return ComparisonSetup(
         strategies=chosen,
         baseline=_baseline(baseline, chosen),
@@ -90,6 +96,8 @@ def checked_setup(
         latency=checked_delay("latency", base.latency if latency is None else latency),
         overhead=checked_delay("overhead", OVERHEAD if overhead is None else overhead),
         faults=_faults(base.faults if faults is None else faults),
+        fail_once=fail_once,
+        fail_always=fail_always,
         in_turn=None if in_turn is None else checks.boolean("in_turn", in_turn),
         repeat=checks.whole("repeat", repeat, 1),
         title=_title(title),

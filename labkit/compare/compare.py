@@ -39,6 +39,8 @@ def compare(
     seconds_per_dot: float | None = None,
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
+    fail_once: float | None = None,
+    fail_always: float | None = None,
     focus: Focus | None = None,
     deadline: float | None = None,
     title: str | None = None,

@@ -11,7 +11,7 @@ from random import Random
 
 from labkit.base import checks
 from labkit.base.words import brief, some
-from labkit.clients.retries import check_retries
+from labkit.clients.retries import SOURCE_QUEUE, check_retries
 from labkit.clients.worker_settings import DEFAULTS
 from labkit.compare.strategies.layout import (
     MAX_QUEUE_NAME,
@@ -224,7 +224,8 @@ def _check_queue_names(strategy: Strategy, layout: Layout, role: Role) -> None:
     references = [("queue_settings", queue) for queue in role.settings.queue_settings]
     if (retries := role.settings.retries) is not None:
         check_retries(retries, f"A worker of {strategy.label!r}", role.queues)
-        references.append(("retries", retries.queue))
+        if retries.queue != SOURCE_QUEUE:
+            references.append(("retries", retries.queue))
     for setting, queue in references:
         if queue not in layout.queues:
             raise strategy.impossible(

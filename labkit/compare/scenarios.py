@@ -8,12 +8,13 @@ A strategy that you add can take longer: a single active consumer needs about a 
 """
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Literal
 
 from labkit import tasks
 from labkit.base import checks
+from labkit.compare.failing_tasks import check_shares
 from labkit.compare.strategies.strategy import Strategy, checked_strategies
 from labkit.compare.strategies.task_attributes import LONG, SHORT, URGENT
 from labkit.errors import UsageError
@@ -47,6 +48,8 @@ class Scenario:
         seconds_per_dot: How long one dot takes, in seconds.
         latency: The network delay between the workers and the broker, in seconds each way.
         faults: The faults to inject.
+        fail_once: The share of the tasks, from 0 to 1, that fail at their first attempt.
+        fail_always: The share of the tasks that fail at every attempt.
 
     Raises:
         UsageError: An attribute is invalid.
@@ -63,6 +66,8 @@ class Scenario:
     seconds_per_dot: float = SECONDS_PER_DOT
     latency: float = 0.0
     faults: tuple[Fault, ...] = ()
+    fail_once: float = field(default=0.0, kw_only=True)
+    fail_always: float = field(default=0.0, kw_only=True)
 
     def __post_init__(self) -> None:
         try:
@@ -77,6 +82,7 @@ class Scenario:
             object.__setattr__(self, "speeds", tuple(checks.workers(self.speeds)))
             faults = self.faults if isinstance(self.faults, Iterable) else [self.faults]
             object.__setattr__(self, "faults", tuple(faults))
+            check_shares(self.fail_once, self.fail_always)
         except UsageError as error:
             what = f"The scenario {self.name!r} is invalid: {error.what}"
             advice = error.do

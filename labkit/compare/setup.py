@@ -7,6 +7,7 @@ from functools import cached_property
 from labkit.compare.scenarios import Scenario
 from labkit.compare.strategies.strategy import Strategy
 from labkit.experiments.fault_schedule import Fault
+from labkit.faults import FAIL
 from labkit.tasks import Task
 from labkit.tasks.task import restart_numbering
 lazy from labkit.tasks.reading.recorded import RecordedWorkload
@@ -40,6 +41,8 @@ class ComparisonSetup:
     pace: float
     latency: float
     faults: tuple[Fault, ...]
+    fail_once: float
+    fail_always: float
     focus: str
     deadline: float | None
     title: str
@@ -63,6 +66,11 @@ class ComparisonSetup:
         tasks = list(self.workload.tasks(self.pace) if self.pace else self.workload.tasks())
         restart_numbering()
         return tasks
+
+    @property
+    def has_failures(self) -> bool:
+        """Whether the lab makes any attempts fail."""
+        return bool(self.fail_once or self.fail_always) or any(fault.what == FAIL for fault in self.faults)
 
     def kind_of(self, strategy: Strategy) -> str:
         """Return the kind of worker that this strategy runs. Its own command takes precedence."""

@@ -25,6 +25,8 @@ def simulate(
     seconds_per_dot: float | None = None,
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
+    fail_once: float | None = None,
+    fail_always: float | None = None,
     focus: Focus | None = None,
     deadline: float | None = None,
     title: str | None = None,
@@ -43,7 +45,7 @@ def simulate(
             the textbooks.
 
     Raises:
-        UsageError: A setting is invalid, or the model can't simulate it. That includes all faults.
+        UsageError: A setting is invalid, or the model can't simulate it. That includes faults and failing tasks.
 
     Example:
         >>> from labkit.compare import simulate

@@ -46,7 +46,9 @@ def finish(
         checks.seconds("timeout", timeout)
     with session.reuse_connections():
         supervisor = experiment.supervisor
-        patience = 0.0 if supervisor is None else supervisor.patience
+        patience = experiment.failure_delay
+        if supervisor is not None:
+            patience += supervisor.patience
         stall = Stall(experiment.ledger, _slowest_pace(experiment, seconds_per_dot), patience)
         notes = _wait(session, experiment, timeout, stall, name or "Processing tasks", progress=progress)
         if supervisor is not None:
@@ -156,6 +158,9 @@ def _wait(
             if time.monotonic() - last_check >= MIN_PAUSE:
                 stall.excuse_pause()
             last_check = time.monotonic()
+            if _only_loops(session, experiment):
+                ledger.record_action(Action.END_LOOP)
+                return []
             if _has_played_out(experiment, stall, timeout):
                 if describe_loop(ledger):
                     ledger.record_action(Action.END_LOOP)
@@ -182,6 +187,15 @@ def _wait(
             time.sleep(POLL_INTERVAL)
 
 
+def _only_loops(session: LabSession, experiment: Experiment) -> bool:
+    """Return True if the experiment watches for requeue loops, and nothing else is going to happen."""
+    if experiment.loop_watch is None or not experiment.loop_watch.is_endless():
+        return False
+    if any(producer.is_alive() for producer in experiment.producers):
+        return False
+    return not any(_has_messages(session, queue) for queue in experiment.delay_queues)
+
+
 def _has_played_out(experiment: Experiment, stall: Stall, timeout: float | None) -> bool:
     """Return True if a run of a learner's programs has stalled for long enough to end it and explain it."""
     probes = experiment.programs.probes
@@ -205,8 +219,6 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
     probes = experiment.programs.probes
     if probes.work.is_busy() or probes.may_be_working(tasks_remain=left > 0):
         return True
-    if any(_has_messages(session, queue) for queue in experiment.delay_queues):
-        return True
     if any(worker.is_alive() and worker.republishing for worker in experiment.workers):
         return True
     if any(producer.is_alive() for producer in experiment.producers):
@@ -220,6 +232,9 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
                 return True
         elif not (worker.consuming or worker.paused):
             connecting.append(worker)
+    # This comes late because it asks the broker, and a strategy can have a few retry queues for each worker.
+    if any(_has_messages(session, queue) for queue in experiment.delay_queues):
+        return True
     return any(_can_subscribe(session, queues) for queues in {worker.queues for worker in connecting})
 
 

@@ -17,6 +17,7 @@ from labkit.base.words import plural
 from labkit.base.worker_names import worker_names
 from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.intake import queue_names
+from labkit.clients.planned_failures import PlannedFailures
 from labkit.clients.producer import Producer, Route
 from labkit.clients.retries import Retries
 from labkit.clients.worker import State, Worker
@@ -35,6 +36,7 @@ from labkit.experiments.final_depths import FinalDepths
 from labkit.experiments.lab_session import LabSession, valid_queue_name
 from labkit.experiments.missing_tasks import MissingTasks
 from labkit.experiments.open_taps import OpenTaps
+from labkit.experiments.requeue_loops import LoopWatch
 from labkit.experiments.stalls import describe_holders
 from labkit.ledger import Ledger
 from labkit.ledger.dead_ends import record_dead_ends
@@ -78,6 +80,9 @@ class Experiment:
         self.workers: list[Worker] = []  # the dead ones, too
         self.producers: list[Producer] = []
         self.faults: list[Fault] = []
+        self.failures = PlannedFailures()
+        self.loop_watch: LoopWatch | None = None  # if it has one, a requeue loop ends the experiment
+        self.failure_delay = 0.0  # seconds for which failures may keep every task from finishing
         self.programs = Programs(session, taps, self.ledger, self.workers)
         self.previous_programs: dict[str, Program] = {}  # of the experiment that finished just before
         self.process_queues: dict[Program, str] = {}  # of each worker process, and each program that polls
@@ -186,7 +191,7 @@ class Experiment:
         ledger = self.ledger if ledger is None else ledger
         started = []
         with self._adding_clients(), self._session.reuse_connections():
-            for name in (*queues, *_queues_for_failures(team[0])):
+            for name in (*queues, *_queues_for_failures(team[0], queues)):
                 self._session.ownership.check_queue(self._vhost_of(parameters), name)
             for name in queues:
                 self.use(name)
@@ -194,7 +199,15 @@ class Experiment:
                 self._prepare_sampler()
             for name, settings in zip(self.programs.claim_names(names), team, strict=True):
                 route = self._parameters(name, latency, polled_queue, parameters)
-                worker = Worker(route, queues, name=name, ledger=ledger, settings=settings, **observers)
+                worker = Worker(
+                    route,
+                    queues,
+                    name=name,
+                    ledger=ledger,
+                    failures=self.failures,
+                    settings=settings,
+                    **observers,
+                )
                 started.append(worker)
             if self.supervisor is not None and self.supervisor.may_add_workers():
                 # It waits for them itself, so that a worker doesn't hold up those that are due at the same time.
@@ -510,11 +523,12 @@ class Experiment:
                 sampler.stop(timeout=0)
 
 
-def _queues_for_failures(settings: WorkerSettings) -> list[str]:
+def _queues_for_failures(settings: WorkerSettings, sources: Sequence[str]) -> list[str]:
     """Return the queues to which workers with these settings publish failed tasks. The worker reports invalid ones."""
     queues = [settings.dead_letter_queue]
-    if isinstance(retries := settings.retries, Retries):
-        queues += [retries.queue, retries.parked, *map(retries.waiting_room, retries.delays)]
+    if isinstance(settings.retries, Retries):
+        for retries in map(settings.retries.for_queue, sources):
+            queues += [retries.queue, retries.parked, *map(retries.waiting_room, retries.delays)]
     return [queue for queue in queues if queue and isinstance(queue, str)]
 
 

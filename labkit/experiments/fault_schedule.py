@@ -1,19 +1,20 @@
 """Describe a fault and when it happens, check a schedule of faults, and record those that hit a run."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
-from typing import Any
+from dataclasses import dataclass, field, replace
+from typing import Any, Self
 
 from labkit.base import checks
 from labkit.base.words import listed, some
 from labkit.errors import UsageError
-from labkit.faults import FAULTS, FaultKind, fault_named, find_fault
+from labkit.faults import FAIL, FAULTS, FaultKind, fault_named, find_fault
 from labkit.faults import JOIN as JOIN
 from labkit.ledger import Kind
 from labkit.results.one_run.run import Run
 from labkit.results.run_facts.fault_records import SAME_MOMENT
 
 MAX_AFTER = 3600.0  # seconds
+DEFAULT_FAIL_SECONDS = 3.0
 DROP_ACK = "swallow_ack"
 ENDED_BY = {"pause": ("resume", "stop", "crash"), "silence": ("release", "cut", "disconnect")}
 
@@ -30,7 +31,8 @@ class Fault:
     - After ``stop``, RabbitMQ requeues the worker's prefetched tasks, but with automatic acknowledgement they are lost.
       Your own command has to handle SIGTERM.
     - ``join`` adds a worker of normal speed, with the next number as its name.
-    - ``slow down`` and ``speed up`` work only on threads.
+    - ``fail`` makes every attempt fail that ends within its ``seconds``, as when a database is down.
+    - ``fail``, ``slow down`` and ``speed up`` work only on threads.
     - Connection faults other than ``cut`` and ``disconnect`` need a tap. A thread gets one only if such a fault is
       scheduled for it, so threads have no buttons for them. The lab's workers reconnect after losing a connection.
     - ``swallow_confirm`` needs your own command, because the lab's workers don't publish.
@@ -42,19 +44,25 @@ class Fault:
             name.
         worker: The name of the worker.
         after: When the fault happens, in seconds after the first task.
+        seconds: How long the fault ``"fail"`` lasts. The default is 3. Other faults have no length.
 
     Example:
         >>> print(Fault("crash", "worker-1", after=1.5))
         worker-1 is killed after 1.5 s
+        >>> print(Fault("fail", after=1, seconds=3))
+        every task fails for 3 s after 1 s
     """
 
     what: str
     worker: str | None = None
     after: float = 1.0
+    seconds: float | None = field(default=None, kw_only=True)
 
     def __post_init__(self) -> None:
         if (kind := find_fault(self.what)) is not None:
             object.__setattr__(self, "what", kind.name)
+        if self.what == FAIL and self.seconds is None:
+            object.__setattr__(self, "seconds", DEFAULT_FAIL_SECONDS)
 
     @property
     def kind(self) -> FaultKind:
@@ -73,15 +81,37 @@ class Fault:
             return f"Name the worker that the fault {self.what!r} applies to."
         if not checks.is_number(self.after) or not 0 <= self.after <= MAX_AFTER:
             return f"Schedule the fault between 0 and {MAX_AFTER:g} seconds after the first task."
+        if self.what != FAIL:
+            return (
+                ""
+                if self.seconds is None
+                else f"Leave out seconds, because only the fault {FAIL!r} has a length."
+            )
+        if self.worker is not None:
+            return f"Leave out the worker, because the fault {FAIL!r} hits all of them."
+        if self.seconds is None or not checks.is_number(self.seconds) or self.seconds <= 0:
+            return "Make the fault last for more than 0 seconds."
         return ""
+
+    def faster(self, speed_up: float) -> Self:
+        """Return the fault with its times divided by ``speed_up``."""
+        seconds = None if self.seconds is None else self.seconds / speed_up
+        return replace(self, after=self.after / speed_up, seconds=seconds)
+
+    def __repr__(self) -> str:
+        values = {name: value for name, value in vars(self).items() if name != "seconds" or value is not None}
+        arguments = ", ".join(f"{name}={value!r}" for name, value in values.items())
+        return f"{type(self).__name__}({arguments})"
 
     def __str__(self) -> str:
         kind = find_fault(self.what)
         phrase = f"{self.what}: {self.worker}" if kind is None else kind.present.format(worker=self.worker)
+        if self.seconds is not None:
+            phrase += f" for {self.seconds:g} s"
         return f"{phrase} after {self.after:g} s"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, repr=False)
 class ScheduledFault(Fault):
     """A ``Fault`` that can be limited to one strategy, or left for you to end with a button.
 
@@ -91,6 +121,7 @@ class ScheduledFault(Fault):
         what: The kind of fault. See ``Fault``.
         worker: The name of the affected worker, if the fault needs one.
         after: When to inject the fault, in seconds after the first task.
+        seconds: How long the fault ``"fail"`` lasts.
         which: The position of the affected strategy, starting at 1, or None for all strategies.
     """
 
@@ -102,7 +133,7 @@ class ScheduledFault(Fault):
 
     def plain(self) -> Fault:
         """Return the equivalent ``Fault``, without ``which``."""
-        return Fault(self.what, self.worker, self.after)
+        return Fault(self.what, self.worker, self.after, seconds=self.seconds)
 
 
 def never_ends(fault: Fault, faults: Sequence[Fault]) -> bool:
@@ -142,7 +173,7 @@ def checked_schedule(
     ordered = sorted(faults, key=lambda fault: fault.after)
     for position, (label, names) in enumerate(teams, 1):
         _check_workers([fault for fault in ordered if fault.hits(position)], label, names)
-    return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
+    return tuple(fault.faster(speed_up) for fault in ordered)
 
 
 def _check_workers(ordered: Sequence[Fault], label: str, names: Sequence[str]) -> None:
@@ -179,7 +210,11 @@ def faults_that_hit(faults: Iterable[Fault], run: Run) -> list[dict[str, Any]]:
             confirmed.append(fault)
         elif outages:
             confirmed.append(Fault(fault.what, after=round(outages.pop(0), 1)))
-    return [
-        {"what": fault.what, "worker": fault.worker, "after": fault.after, "text": str(fault)}
-        for fault in sorted(confirmed, key=lambda fault: fault.after)
-    ]
+    return [_about(fault) for fault in sorted(confirmed, key=lambda fault: fault.after)]
+
+
+def _about(fault: Fault) -> dict[str, Any]:
+    about = {"what": fault.what, "worker": fault.worker, "after": fault.after, "text": str(fault)}
+    if fault.seconds is not None:
+        about["seconds"] = fault.seconds
+    return about

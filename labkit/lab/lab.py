@@ -823,6 +823,8 @@ class Lab:
         seconds_per_dot: float | None = None,
         latency: float | None = None,
         faults: Iterable[Fault] | None = None,
+        fail_once: float | None = None,
+        fail_always: float | None = None,
         focus: Focus | None = None,
         deadline: float | None = None,
         title: str | None = None,
@@ -854,6 +856,9 @@ class Lab:
             seconds_per_dot: How long one dot takes, in seconds. The default is the scenario's setting, or the lab's.
             latency: The network delay between the workers and the broker, in seconds each way.
             faults: ``Fault`` objects. Each fault hits all strategies at the same moment.
+            fail_once: The share of the tasks, from 0 to 1, that fail at their first attempt. They're the same tasks for
+                every strategy, and each strategy's ``on_error`` decides what happens next.
+            fail_always: The share of the tasks that fail at every attempt.
             focus: What the verdict should be about. See ``Scenario`` for the choices.
             deadline: Rank by the share of tasks that finish within this many seconds of being published. With the focus
                 ``"class"`` or ``"key"``, only the favored tasks count.
@@ -864,7 +869,7 @@ class Lab:
                 only slow a run down.
             timeout: The time limit for each run, in seconds. The default depends on the tasks.
             loads: Whether to collect per-worker metrics from the management API, which takes about a second.
-            speed_up: A factor by which to speed up the work, the delays, the latency and the faults.
+            speed_up: A factor by which to speed up the work, the delays, the latency, the retries and the faults.
             baseline: The name or the index of the strategy that the verdict compares the others with. The default is
                 the first strategy.
             worker_kind: ``"threads"``, ``"processes"`` or ``"command"``. Only threads can race; with the other kinds,

@@ -9,7 +9,7 @@ from labkit.clients.worker import State, Worker
 from labkit.errors import LabError, UsageError
 from labkit.experiments.fault_schedule import Fault
 from labkit.experiments.workspace import Workspace
-from labkit.faults import BANDWIDTH, DELAY, FAULTS, JOIN, FaultKind
+from labkit.faults import BANDWIDTH, DELAY, FAIL, FAULTS, JOIN, FaultKind
 from labkit.programs.program import Program
 from labkit.tap import Tap
 
@@ -167,9 +167,12 @@ class FaultInjector:
         return target
 
     def inject(self, fault: Fault) -> None:
-        """Apply a fault to a worker or its connection, or add a worker. Raises UsageError if that isn't possible."""
+        """Apply a fault to a worker, its connection or the team. Raises UsageError if that isn't possible."""
         if fault.what == JOIN:
             self._add_worker(fault)
+            return
+        if fault.what == FAIL:
+            self._fail_tasks(fault)
             return
         target = self.target(fault.worker)
         if (action := target.action(fault.kind)) is None:
@@ -184,6 +187,11 @@ class FaultInjector:
         except BaseException:
             self.faults.remove(fault)
             raise
+
+    def _fail_tasks(self, fault: Fault) -> None:
+        if self._workspace.programs:
+            raise UsageError(f"The fault {FAIL!r} only works with worker threads.", field="faults")
+        self._apply(fault, partial(self._workspace.experiment.failures.fail_for, fault.seconds or 0.0))
 
     def _add_worker(self, fault: Fault) -> None:
         """Start a worker of normal speed, with the queues and the other settings of the newest one."""

@@ -78,7 +78,7 @@ class LaneInjector(FaultInjector):
         remaining = Counter(happened)
         notes = []
         for fault, _ in self._scheduled:
-            as_given = replace(fault, after=fault.after * speed_up)
+            as_given = fault.faster(1 / speed_up)
             if fault in self._errors:
                 notes.append(f"This fault had no effect: {as_given}. {self._errors[fault].what}")
             elif remaining[fault.what]:
@@ -128,7 +128,7 @@ class LaneInjector(FaultInjector):
         return super().target(self._own_name(name))
 
     def inject(self, fault: Fault) -> None:
-        """Apply a fault to a worker or its connection, or add a worker. Raises UsageError if that isn't possible."""
+        """Apply a fault to a worker, its connection or the team. Raises UsageError if that isn't possible."""
         try:
             super().inject(fault)
         except LabError as error:

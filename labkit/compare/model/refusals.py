@@ -23,6 +23,17 @@ def check_size(tasks: int) -> None:
         )
 
 
+def check_no_failures(fail_once: float, fail_always: float) -> None:
+    """Raise UsageError if a share of the tasks is meant to fail."""
+    if fail_once or fail_always:
+        setting = "fail_once" if fail_once else "fail_always"
+        raise UsageError(
+            f"The model can't simulate tasks that fail ({setting}).",
+            do="Leave out the failing tasks, or race the strategies on a real broker.",
+            field=setting,
+        )
+
+
 def check_workload(tasks: Sequence[Task], pace: float, faults: Sequence[Fault]) -> None:
     """Raise UsageError if the model can't tell how long the tasks take, or if a fault is scheduled."""
     if faults:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from labkit.base.words import duration, plural
+from labkit.compare.failing_tasks import FailingTasks
 from labkit.compare.preparation.entry import Entry
 from labkit.compare.scenarios import Scenario
 from labkit.compare.setup import ComparisonSetup
@@ -10,7 +11,9 @@ from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.tasks import Task
 
 
-def describe(setup: ComparisonSetup, tasks: Sequence[Task], entries: Sequence[Entry]) -> str:
+def describe(
+    setup: ComparisonSetup, tasks: Sequence[Task], entries: Sequence[Entry], failing: FailingTasks
+) -> str:
     """Return a few sentences about the comparison. The tasks are not yet sped up."""
     if setup.scenario is not None and _is_unchanged(setup, setup.scenario):
         return setup.scenario.description
@@ -25,6 +28,11 @@ def describe(setup: ComparisonSetup, tasks: Sequence[Task], entries: Sequence[En
             text += " with different speeds"
         text += " processes" if len(team) == 1 else " process"
     text += f" {describe_tasks(tasks, setup.pace)}"
+    if failing.setting:
+        text += f". {failing.text()}"
+    for fault in setup.faults:
+        if fault.seconds is not None:
+            text += f". After {duration(fault.after)}, every attempt fails for {duration(fault.seconds)}"
     if setup.latency:
         text += f". A round trip to the broker takes {duration(2 * setup.latency)}"
     if setup.speed_up != 1:
@@ -55,6 +63,8 @@ def _is_unchanged(setup: ComparisonSetup, scenario: Scenario) -> bool:
     # A scenario with scalers describes their settings instead of a team.
     has_scaler = any(isinstance(strategy, Autoscale) for strategy in scenario.strategies)
     if has_scaler and any(strategy not in scenario.strategies for strategy in setup.strategies):
+        return False
+    if (setup.fail_once, setup.fail_always) != (scenario.fail_once, scenario.fail_always):
         return False
     faults = tuple(sorted(setup.faults, key=lambda fault: fault.after))
     own = (scenario.speeds, scenario.seconds_per_dot, scenario.latency, scenario.faults, 1)

@@ -6,16 +6,18 @@ from dataclasses import dataclass, replace
 
 from labkit.base.words import duration, plural
 from labkit.base.worker_names import worker_names
+from labkit.compare import failing_tasks
+from labkit.compare.failing_tasks import FailingTasks
 from labkit.compare.feasibility import checked_layout, with_true_label
 from labkit.compare.model import refusals
-from labkit.compare.preparation import timers
+from labkit.compare.preparation import failure_handling, timers
 from labkit.compare.preparation.description import describe
 from labkit.compare.preparation.entry import Entry
 from labkit.compare.preparation.shortage import shortage
 from labkit.compare.preparation.utilization import capacity_note, dots_per_second
 from labkit.compare.setup import ComparisonSetup
 from labkit.compare.strategies import task_attributes
-from labkit.compare.strategies.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures
+from labkit.compare.strategies.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
 from labkit.compare.strategies.scaling.strategy import Autoscale, likely_team
 from labkit.compare.strategies.strategy import Strategy
 from labkit.compare.support.checking import check_model
@@ -47,6 +49,7 @@ class ComparisonPlan:
         setup: What was asked for.
         entries: Each strategy with its queues, its workers and its estimated time.
         tasks: The tasks that every strategy gets.
+        failing: Those of them that fail.
         pace: How long one dot takes, in seconds.
         races: Whether the strategies run at the same time.
         reason_for_turns: Why several strategies don't race, as a clause. Otherwise, it is empty.
@@ -60,6 +63,7 @@ class ComparisonPlan:
     setup: ComparisonSetup
     entries: tuple[Entry, ...]
     tasks: list[Task]
+    failing: FailingTasks
     pace: float
     speed_up: float
     latency: float
@@ -87,6 +91,7 @@ class ComparisonPlan:
         warnings = []
         refusals.check_size(len(self.tasks))
         refusals.check_workload(self.tasks, self.pace, self.faults)
+        refusals.check_no_failures(self.setup.fail_once, self.setup.fail_always)
         for entry in self.entries:
             # The variant for the model gets along without the exchange.
             is_replaced = entry.strategy.for_model()[0] != entry.strategy
@@ -118,6 +123,11 @@ class ComparisonPlan:
     def seconds(self) -> float:
         """The estimated total time for all runs, in seconds."""
         times = [entry.seconds for entry in self.entries]
+        if self.setup.has_failures:
+            times = [
+                entry.seconds + failure_handling.max_delay(entry.layout, self.faults)
+                for entry in self.entries
+            ]
         return self.repeat * (max(times) if self.races else sum(times))
 
     @property
@@ -192,18 +202,22 @@ def plan_comparison(
         ]
     if setup.has_own_team and all(entry.layout.is_scaled for entry in entries):
         notes.append("The comparison's workers aren't used, because every strategy scales its own.")
+    failing = failing_tasks.choose(tasks, setup.fail_once, setup.fail_always)
+    if setup.has_failures and any(_discards_failed_tasks(entry.layout) for entry in entries):
+        notes.append(failure_handling.DEFAULT_NOTE)
     reason = _reason_for_turns(setup, obstacle or fault_obstacle(faults), tasks, entries)
     return ComparisonPlan(
         setup=setup,
         entries=tuple(entries),
         tasks=tasks,
+        failing=failing,
         pace=setup.pace / speed_up,
         speed_up=speed_up,
         latency=setup.latency / speed_up,
         faults=faults,
         repeat=setup.repeat,
         title=setup.title,
-        description=describe(setup, own_tasks, entries),
+        description=describe(setup, own_tasks, entries, failing),
         focus=setup.focus,
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,
@@ -236,6 +250,10 @@ def _tasks_for(
             notes = ["Without seconds_per_dot, the arrivals can't be timed for the workload's utilization."]
     tasks, additions = task_attributes.complete(tasks, strategies, setup.focus)
     return tasks, additions + notes
+
+
+def _discards_failed_tasks(layout: Layout) -> bool:
+    return any(failure_handling.would_discard(role.settings, layout) for role in layout.roles)
 
 
 def _sped_up(entry: Entry, speed_up: float, notes: tuple[str, ...]) -> Entry:

@@ -9,6 +9,7 @@ from typing import Any
 from labkit.base import checks
 from labkit.base.words import duration
 from labkit.clients.declaration import REFUSED, SCALED, declared
+from labkit.clients.retries import Retries
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.strategies import support_table as table
 from labkit.compare.strategies.layout import BrokerFeatures, Layout, PlannedSettings, queue_type_of
@@ -42,9 +43,11 @@ class Timer:
 
 def scaled_settings(settings: PlannedSettings, speed_up: float) -> PlannedSettings:
     """Return a worker's settings with their times divided by the speed-up."""
-    scaled = {}
+    scaled: dict[str, Any] = {}
     for name, value in settings.chosen.items():
-        if value and declared(WorkerSettings, name)["support"].speed_up is SCALED:
+        if isinstance(value, Retries):
+            scaled[name] = replace(value, delays=tuple(delay / speed_up for delay in value.delays))
+        elif value and declared(WorkerSettings, name)["support"].speed_up is SCALED:
             scaled[name] = value / speed_up
     return settings.derive(**scaled) if scaled else settings
 
@@ -120,6 +123,8 @@ class StrategyTimers:
             # Only a setting's timer has a noun. Those in queue arguments are in milliseconds, and follow below.
             if used.support.noun and used.support.min_seconds and used.value:
                 yield Timer(used.noun, used.value, used.support.min_seconds)
+            elif isinstance(used.value, Retries):
+                yield Timer("a retry delay", min(used.value.delays), table.MIN_BROKER_TIMER)
         for arguments in self._layout.queues.values():
             for name, milliseconds in _timed_arguments(arguments):
                 min_seconds = table.QUEUE_ARGUMENTS[name].min_seconds

@@ -8,7 +8,7 @@ from typing import Any
 from labkit.base.machine_load import LoadWatch
 from labkit.clients.producer import Route
 from labkit.compare.fault_injection.lane_faults import LaneInjector
-from labkit.compare.preparation import timers
+from labkit.compare.preparation import failure_handling, timers
 from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing.lane_team import LaneTeam
 from labkit.compare.racing.load_routing import LoadRouter
@@ -20,6 +20,7 @@ from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.scaling.team import ScaledTeam
 from labkit.experiments import hash_exchange
 from labkit.experiments.fault_schedule import Fault
+from labkit.experiments.requeue_loops import LoopWatch
 from labkit.experiments.workspace import Workspace
 from labkit.ledger import Ledger
 from labkit.results.one_run.run import Run
@@ -30,6 +31,7 @@ from labkit.results.run_facts.scaling import Scaling
 EXCHANGE = "by-key"
 CONFIRM_WINDOW = 1000  # messages; waiting for each confirm would spread out tasks that should arrive at once
 EXTRA_RUN_TIME = 60.0  # seconds that a run may take beyond three times its estimate
+LOOP_GRACE = 2.0  # seconds in which the tasks behind a requeue loop can still reach a worker
 
 
 class Lane:
@@ -58,7 +60,10 @@ class Lane:
         self._entry = entry
         self._plan = plan
         timeout = plan.setup.timeout
-        self._timeout = EXTRA_RUN_TIME + 3 * entry.seconds if timeout is None else timeout
+        self._failure_delay = failure_handling.max_delay(entry.layout, plan.faults)
+        attempts = failure_handling.max_attempts(entry.layout, self.strategy.queue_type)
+        usual_timeout = EXTRA_RUN_TIME + 3 * entry.seconds * attempts + self._failure_delay
+        self._timeout = usual_timeout if timeout is None else timeout
         self._pace = plan.pace
         if self.strategy.command and plan.setup.worker_kind != "command":
             self._pace = 0.0  # the plan's is that of the other lanes' workers
@@ -94,6 +99,7 @@ class Lane:
     def prepare(self) -> None:
         """Declare the queues, and start the workers or, with ``publish_first``, publish the tasks."""
         self._team.queues.declare(self._entry.layout.queues)
+        self._prepare_failures()
         self._publishing = self._producer_settings()
         if isinstance(self.strategy, Autoscale):
             self._prepare_scaler(self.strategy)
@@ -233,6 +239,19 @@ class Lane:
         self.workspace.experiment.add_producer(
             first_queue, self._plan.tasks, None, self._publishing, wait=wait, timeout=self._timeout
         )
+
+    def _prepare_failures(self) -> None:
+        experiment = self.workspace.experiment
+        layout = self._entry.layout
+        experiment.failures.choose(*self._plan.failing)
+        experiment.failure_delay = self._failure_delay
+        if not any(settings.on_error == "requeue" for settings in layout.worker_settings):
+            return
+        grace = LOOP_GRACE + max(settings.poll_interval or 0.0 for settings in layout.worker_settings)
+        if isinstance(self.strategy, Autoscale):
+            grace += LOOP_GRACE + self.strategy.interval + self.strategy.startup
+        limit = failure_handling.delivery_limit(layout, self.strategy.queue_type)
+        experiment.loop_watch = LoopWatch(experiment.ledger, experiment.failures, limit, grace)
 
     def _prepare_scaler(self, strategy: Autoscale) -> None:
         workspace = self.workspace

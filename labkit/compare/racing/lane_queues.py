@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit.base.log import ignoring
-from labkit.clients.retries import Retries
+from labkit.clients.retries import SOURCE_QUEUE, Retries
 from labkit.compare.strategies.layout import DEFAULT_QUEUE, PlannedSettings
 from labkit.errors import QueueMissingError
 from labkit.experiments.lab_session import valid_queue_name
@@ -45,7 +45,10 @@ class LaneQueues:
             prepared["queue_settings"] = {
                 self.names[queue]: per_queue[queue] for queue in queues if queue in per_queue
             }
-        if retries := settings.retries:
+        if (retries := settings.retries) and retries.queue == SOURCE_QUEUE:
+            for queue in queues:
+                self._declare_retries(retries.for_queue(self.names[queue]))
+        elif retries:
             prepared["retries"] = self._declare_retries(replace(retries, queue=self.names[retries.queue]))
         # A process declares its own.
         if settings.on_error == "dead-letter" and self._worker_kind == "threads":

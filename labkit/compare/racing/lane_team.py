@@ -8,6 +8,7 @@ import pika
 
 from labkit.base.redaction import Command
 from labkit.compare.preparation.entry import Entry
+from labkit.compare.preparation.failure_handling import would_discard
 from labkit.compare.preparation.planning import ComparisonPlan
 from labkit.compare.racing import own_command
 from labkit.compare.racing.lane_queues import LaneQueues
@@ -65,7 +66,10 @@ class LaneTeam:
 
     def _settings_and_tap(self, worker: int) -> tuple[PlannedSettings, Route]:
         tap = self.route(self.names[worker]) if self.kind == "threads" else None
-        return self._entry.worker_settings(worker, self.speeds), tap
+        settings = self._entry.worker_settings(worker, self.speeds)
+        if self._plan.setup.has_failures and would_discard(settings, self._entry.layout):
+            settings = settings.derive(on_error="dead-letter")
+        return settings, tap
 
     def _start_alike(
         self, workers: list[int], queues: tuple[str, ...], settings: PlannedSettings, tap: Route

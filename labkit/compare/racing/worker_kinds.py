@@ -20,7 +20,7 @@ from labkit.compare.support.checking import (
     used_setting,
 )
 from labkit.errors import UsageError
-from labkit.faults import FaultKind
+from labkit.faults import FAIL, FaultKind
 
 WorkerKind = Literal["threads", "processes", "command"]
 WORKER_KINDS = {"threads": "threads", "processes": "processes", "command": "your own command"}
@@ -40,7 +40,8 @@ def check_kind(kind: str, command: str, strategies: Sequence[Strategy] = ()) -> 
 
 def fault_refusal(fault: FaultKind, worker_kind: str) -> UsageError | None:
     """Return the error for a fault that can't hit this kind of worker, or None if it can."""
-    if worker_kind != "threads" and fault.target == "worker" and fault.name not in PROCESS_ACTIONS:
+    needs_threads = fault.name == FAIL or (fault.target == "worker" and fault.name not in PROCESS_ACTIONS)
+    if worker_kind != "threads" and needs_threads:
         advice = USE_THREADS
         if fault.speed_factor < 1:
             advice = 'Run the workers as threads, or use the fault "limit" to slow down a process.'
@@ -103,6 +104,8 @@ def _check_entry(entry: Entry, plan: ComparisonPlan) -> Warnings:
     used += [used_setting(WorkerSettings, "speed", speed) for speed in set(entry.speeds) - {1}]
     if worker_kind != "threads":
         column: Literal["command", "processes"] = "command" if worker_kind == "command" else "processes"
+        if setting := plan.failing.setting:
+            raise UsageError(f"{setting} only works with worker threads.", do=USE_THREADS, field=setting)
         if plan.latency:
             check_worker([Used(plan.latency, LATENCY)], column, field="latency")
         warnings.caveats.extend(check_support(strategy, used, column))

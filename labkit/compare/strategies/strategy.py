@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, Field, asdict, dataclass, fields
 from itertools import takewhile
 from random import Random
-from typing import Any, ClassVar, get_args
+from typing import Any, ClassVar, Literal, get_args
 
 from labkit.base import checks
 from labkit.base.redaction import Command
@@ -24,7 +24,16 @@ from labkit.clients.declaration import (
     setting,
     threads_only,
 )
-from labkit.clients.worker_settings import MIN_POLL_INTERVAL, SPEED, TeamSettings
+from labkit.clients.retries import MAX_ATTEMPTS, SOURCE_QUEUE, Retries
+from labkit.clients.worker_settings import (
+    MIN_POLL_INTERVAL,
+    ON_ERROR,
+    ON_FAILURE,
+    RETRIES,
+    SPEED,
+    OnError,
+    TeamSettings,
+)
 from labkit.compare.strategies import parameters, pika_lines, typed_settings
 from labkit.compare.strategies.layout import (
     DEFAULT_QUEUE,
@@ -48,6 +57,7 @@ RACE_ONLY: dict[str, Strategy] = {}  # the built-in strategies that the model ca
 API_IS_APPROXIMATED = (
     "The model only approximates the management API's delay, and assumes one-second statistics."
 )
+MAX_RETRY_DELAY = 604_800  # seconds: a week
 _CLASSES: dict[str, type[Strategy]] = {}  # every subclass, by ``_saved_name``
 
 
@@ -93,6 +103,15 @@ def _priorities(what: str, value: Any) -> tuple[int, ...]:
     return tuple(map(int, value))
 
 
+def _delays(what: str, value: Any) -> tuple[float, ...]:
+    delays = [value] if checks.is_number(value) else value
+    if not isinstance(delays, tuple | list) or not delays:
+        raise checks.refused(what, value, "Use one or more delays in seconds, for example (0.5, 2).")
+    return tuple(
+        float(checks.number(what, delay, above=0, most=MAX_RETRY_DELAY, unit="seconds")) for delay in delays
+    )
+
+
 @checks.known_settings()
 @dataclass(frozen=True)
 class Strategy(TeamSettings):
@@ -105,7 +124,13 @@ class Strategy(TeamSettings):
     Attributes:
         prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
         ack: ``"manual"``, ``"automatic"`` or ``"forgotten"``. This applies to every worker, as do ``ack_when``,
-            ``on_error``, ``own_thread`` and ``reconnect``. See ``Lab.workers``.
+            ``own_thread`` and ``reconnect``. See ``Lab.workers``.
+        on_error: What a worker does with a failed task: ``"retry"``, or any of the choices of ``Lab.workers``. If a
+            comparison makes tasks fail, the default, ``"reject"``, dead-letters them.
+        retry_delays: With ``on_error="retry"``, how many seconds a task waits in a retry queue after its first failed
+            attempt, after its second, and so on. The last delay is used for all further attempts.
+        retry_limit: The number of attempts, including the first, after which a task is dead-lettered. By default,
+            each delay is used once.
         concurrency: How many tasks each worker processes at the same time. ``prefetch`` isn't multiplied by it.
         queue_type: ``"classic"`` or ``"quorum"``.
         publish_first: Whether to publish all tasks before the first worker subscribes.
@@ -186,6 +211,30 @@ class Strategy(TeamSettings):
         example="1/1/0.5",
     )
     _: KW_ONLY
+    # Only a comparison declares retry queues by itself, so a single worker doesn't have this choice.
+    on_error: OnError | Literal["retry"] = setting(  # type: ignore[assignment]
+        "reject",
+        "what to do with the message when its task fails; 'retry' tries again after a delay",
+        ON_FAILURE,
+        support_of={"retry": RETRIES},
+        choices=(*ON_ERROR, "retry"),
+    )
+    retry_delays: tuple[float, ...] = setting(
+        (1.0,),
+        "with on_error=retry, the seconds before the second attempt, the third, and so on",
+        RETRIES,
+        check=_delays,
+        parse=lambda text: tuple(parse_duration(delay, "retry_delays") for delay in text.split("/")),
+        example="0.5/2",
+    )
+    retry_limit: int | None = setting(
+        None,
+        "with on_error=retry, the number of attempts after which a task is dead-lettered",
+        RETRIES,
+        check=functools.partial(checks.whole, least=1, most=MAX_ATTEMPTS),
+        parse=int,
+        example="3",
+    )
     loads: str = setting(
         "exact",
         "where the producer gets the loads: its own exact count, or the management API",
@@ -231,6 +280,12 @@ class Strategy(TeamSettings):
                 "speeds",
                 self.speeds,
                 f"Pass {plural(self.workers, 'speed')}, one per worker, or leave out workers=.",
+            )
+        if self.on_error != "retry" and (self.retry_limit or self.retry_delays != Strategy.retry_delays):
+            raise UsageError(
+                "The settings retry_delays and retry_limit apply only to a strategy that retries failed tasks.",
+                do="Set on_error to retry, or leave them out.",
+                field="strategies",
             )
         if (self.loads != "exact" or self.refresh) and not self.reads_loads:
             raise UsageError(
@@ -320,6 +375,15 @@ class Strategy(TeamSettings):
 
     # --- how it runs -------------------------------------------------------------------------
 
+    def team_settings(self) -> dict[str, Any]:
+        """Return the ``WorkerSettings`` that all of the strategy's workers share, by name."""
+        settings = super().team_settings()
+        if self.on_error == "retry":
+            limit = self.retry_limit or min(len(self.retry_delays) + 1, MAX_ATTEMPTS)
+            settings["on_error"] = "reject"
+            settings["retries"] = Retries(SOURCE_QUEUE, self.retry_delays, limit)
+        return settings
+
     def _overrides(self, method: str) -> bool:
         return getattr(type(self), method) is not getattr(Strategy, method)
 
@@ -380,7 +444,11 @@ class Strategy(TeamSettings):
         parts = []
         for field in fields(TeamSettings)[1:]:
             value = getattr(self, field.name)
-            if value != field.default:
+            if value == "retry":
+                parts.append(f"retry after {'/'.join(f'{delay:g}' for delay in self.retry_delays)} s")
+                if self.retry_limit:
+                    parts.append(plural(self.retry_limit, "attempt"))
+            elif value != field.default:
                 describe = field.metadata["label"] or functools.partial(_label_part, field.name)
                 parts.append(describe(value))
         if self.loads == "api":

@@ -138,6 +138,8 @@ def study(
     seconds_per_dot: float | None = None,
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
+    fail_once: float | None = None,
+    fail_always: float | None = None,
     focus: Focus | None = None,
     title: str | None = None,
     measure: str | None = None,

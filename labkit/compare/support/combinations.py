@@ -1,5 +1,6 @@
 """List the settings that work on their own, but not together."""
 
+import math
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
@@ -112,6 +113,10 @@ INEFFECTIVE = (
     Combination(
         lambda consumer: consumer.worker.retries is not None and consumer.worker.on_error != "reject",
         "sets on_error, which has no effect together with retries",
+    ),
+    Combination(
+        lambda consumer: (consumer.strategy.retry_limit or math.inf) <= len(consumer.strategy.retry_delays),
+        "reaches its retry_limit before it has used all of its retry_delays, because the first attempt counts too",
     ),
     Combination(
         lambda consumer: (

@@ -10,7 +10,7 @@ from labkit.ledger import Kind, Ledger
 from labkit.ledger.connections import LIFECYCLE, connection_times
 from labkit.ledger.lab_actions import Action
 from labkit.results.phrases import one_line
-from labkit.results.run_facts.about_values import as_list, as_mapping, as_text, as_time
+from labkit.results.run_facts.about_values import as_list, as_mapping, as_positive, as_text, as_time
 from labkit.results.run_facts.scaling import Scaling
 
 OUTAGE = "outage"  # the broker went down, in whatever way
@@ -20,11 +20,12 @@ SAME_MOMENT = 0.5  # seconds by which the same fault may differ between runs
 
 
 class FaultRecord(NamedTuple):
-    """A fault that really happened, ``after`` seconds into a run."""
+    """A fault that really happened, ``after`` seconds into a run. Only the fault "fail" lasts for ``seconds``."""
 
     what: str
     worker: str
     after: float
+    seconds: float = 0.0
 
     @property
     def kind(self) -> str:
@@ -62,7 +63,12 @@ class FaultRecord(NamedTuple):
 def as_faults(value: object) -> tuple[FaultRecord, ...]:
     """Return the faults that ``run.about`` lists. One whose time is damaged gets infinity."""
     return tuple(
-        FaultRecord(str(fault.get("what")), as_text(fault.get("worker")), as_time(fault.get("after")))
+        FaultRecord(
+            str(fault.get("what")),
+            as_text(fault.get("worker")),
+            as_time(fault.get("after")),
+            as_positive(fault.get("seconds")),
+        )
         for fault in map(as_mapping, as_list(value))
     )
 
@@ -77,7 +83,11 @@ def faults_of(
     if "crash" not in kinds:
         records = ledger.worker_records()
         kills = {(deed.client, deed.time) for deed in ledger.interventions() if deed.action is Action.KILL}
+        loops_ended = [action.time for action in ledger.actions if action.what is Action.END_LOOP]
         for event in ledger.events({Kind.CRASHED}):
+            # Ending a race's requeue loop interrupts the attempts that are in progress.
+            if compared and loops_ended and event.time >= loops_ended[0]:
+                continue
             # A scale-down is part of the strategy.
             if scaling is not None and scaling.removed(event.worker or "", event.time):
                 continue
