@@ -19,6 +19,7 @@ from labkit.compare.strategies.strategy import Strategy, checked_strategies
 from labkit.compare.strategies.task_attributes import LONG, SHORT, URGENT
 from labkit.errors import UsageError
 from labkit.experiments.fault_schedule import JOIN, Fault
+from labkit.faults import FAIL
 from labkit.results.ranking.goal import FOCUSES as FOCUSES
 from labkit.results.ranking.goal import Focus as Focus
 from labkit.tasks import WORKLOADS, Task
@@ -102,8 +103,8 @@ class Scenario:
         """Make the scenario available under this name, in ``Lab.compare`` and in the playground.
 
         Raises:
-            UsageError: The name belongs to a built-in workload, or to a built-in scenario other than ``"autoscale"``,
-                which yours replaces.
+            UsageError: The name belongs to a built-in workload, or to a built-in scenario other than ``"autoscale"``
+                and ``"retries"``, which yours replaces.
         """
         if checks.text("A scenario's name", name) in RESERVED_NAMES:
             raise UsageError(
@@ -210,6 +211,15 @@ def _small_batch() -> list[Task]:
     # One worker needs 24 s for all of them, and a task outlasts the API's delay, the cooldown and the grace period.
     # With more tasks than workers, a scaler that counts them all removes only workers that have finished.
     return [_task(4.0, key=_account(number)) for number in range(6)]
+
+
+def _orders() -> list[Task]:
+    # The workers are idle half of the time, so they have room for the retries.
+    return [_task(0.4, key=_account(number), delay=0.2 if number else 0.0) for number in range(50)]
+
+
+def _retrying(name: str, *delays: float) -> Strategy:
+    return Strategy(name=name, prefetch=1, on_error="retry", retry_delays=delays)
 
 
 def _strategies(*texts: str) -> tuple[Strategy, ...]:
@@ -330,12 +340,26 @@ SCENARIOS: dict[str, Scenario] = {
                 _scaled("total, prefetch 1", "total", 1),
             ),
         ),
+        Scenario(
+            "retries",
+            "Retries during an outage",
+            "The database is down for two seconds. How long should a failed task wait before you try again?",
+            "4 workers share 50 tasks of 0.4 s each, one every 0.2 s. After 2 s, every attempt fails for 2 s.",
+            _orders,
+            (
+                _retrying("two quick retries", 0.1, 0.1),
+                _retrying("one retry after 8 s", 8),
+                _retrying("exponential backoff", 0.5, 1, 2),
+            ),
+            focus="finish",
+            faults=(Fault(FAIL, after=2.0, seconds=2.0),),
+        ),
     )
 }
 BUILT_IN_SCENARIOS = dict(SCENARIOS)
 # Lessons rely on the built-in scenarios, and the playground lists scenarios and other workloads in one menu.
-# Courses written for release 0.8 may have their own "autoscale".
-RESERVED_NAMES = frozenset([*SCENARIOS, *WORKLOADS, "costs", "your file", "own"]) - {"autoscale"}
+# Courses written for earlier releases may have their own "autoscale" or "retries".
+RESERVED_NAMES = frozenset([*SCENARIOS, *WORKLOADS, "costs", "your file", "own"]) - {"autoscale", "retries"}
 
 
 def is_built_in(name: str) -> bool:

@@ -48,6 +48,7 @@ class Kind(IntEnum):
     COPY_LEFT = 36  # the task was published more than once, and only some of its messages were lost
 
 
+PLANNED_FAILURE = "PlannedFailure: "  # begins the note of a FAILED event that the lab caused on purpose
 INTO_ITSELF = (
     " dead-letters into itself"  # ends the note of a REQUEUED event: the task was rejected in that queue
 )

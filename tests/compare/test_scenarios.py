@@ -34,6 +34,7 @@ BEST = {
     "pool": {"multiplier 1 with acks_late"},
     "herd": {"shortest queue"},
     "autoscale": {"total, prefetch 1"},
+    "retries": {"exponential backoff"},
 }
 
 

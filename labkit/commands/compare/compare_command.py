@@ -80,9 +80,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_speeds(what, "one speed per worker")
     option(
         "--fault F",
-        "a fault such as crash:worker-1@1.5, join@2 or restart-broker@1, or 'none'; can be repeated",
+        "a fault such as crash:worker-1@1.5, join@2, fail:3s@1 or restart-broker@1, or 'none'; can be repeated",
         action="append",
     )
+    option("--fail-once P", "the share of tasks that fail once, such as 10%%", arguments.share)
+    option("--fail-always P", "the share of tasks that always fail", arguments.share)
     option("--latency TIME", "the one-way delay to the broker, such as 25ms")
     option("--focus F", "judge by time, finish, class, key, order or safety")
     option("--deadline TIME", "judge by the share of tasks that finish within this time, such as 2s")

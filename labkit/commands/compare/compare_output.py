@@ -4,7 +4,6 @@ import argparse
 import shutil
 import textwrap
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 
 from labkit.base.progress import say
@@ -22,7 +21,7 @@ def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:
         return
     # A scenario's own description already mentions its faults.
     if plan.faults and all(plan.description != scenario.description for scenario in SCENARIOS.values()):
-        own_faults = [replace(fault, after=fault.after * plan.speed_up) for fault in plan.faults]
+        own_faults = [fault.faster(1 / plan.speed_up) for fault in plan.faults]
         introduction = "In each run" if plan.speed_up == 1 else "In each run, in the workload's own time"
         say_wrapped(f"{introduction}, {listed([str(fault) for fault in own_faults])}.")
     if plan.races:

@@ -32,6 +32,8 @@ def settings_of(args: argparse.Namespace) -> dict[str, Any]:
         "workers": _workers(args.workers),
         "speeds": parse_speeds(args.speeds),
         "faults": parse_faults(args.fault) if args.fault else None,
+        "fail_once": args.fail_once,
+        "fail_always": args.fail_always,
         "latency": None if args.latency is None else parse_latency(args.latency),
         "overhead": None if args.overhead is None else parse_duration(args.overhead, "--overhead"),
         "focus": args.focus,

@@ -24,6 +24,8 @@ SHARED_OPTIONS = (
     "workers",
     "speeds",
     "fault",
+    "fail_once",
+    "fail_always",
     "latency",
     "focus",
     "deadline",

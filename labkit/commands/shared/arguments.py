@@ -223,6 +223,11 @@ def _number[N: (int, float)](
     return read
 
 
+def _fraction(text: str) -> float:
+    return float(text.removesuffix("%")) / 100 if text.endswith("%") else float(text)
+
+
 positive = _number(int, "a whole number greater than 0", lambda number: number > 0)
 port = _number(int, "a port from 1 to 65535", lambda number: 1 <= number <= 65535)
+share = _number(_fraction, "a share from 0% to 100%, such as 10% or 0.1", lambda number: 0 <= number <= 1)
 above_zero = _number(float, "a number greater than 0", lambda number: 0 < number < float("inf"))

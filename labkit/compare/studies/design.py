@@ -242,6 +242,10 @@ class Design:
                 parts[-1] += f" (speeds {'/'.join(f'{speed:g}' for speed in base.speeds)})"
         if name != "latency" and base.latency:
             parts.append(f"{duration(base.latency)} of one-way latency")
+        if base.fail_once:
+            parts.append(f"{base.fail_once * 100:g}% of the tasks failing once")
+        if base.fail_always:
+            parts.append(f"{base.fail_always * 100:g}% of the tasks always failing")
         faults = f" In each run, {listed([str(fault) for fault in base.faults])}." if base.faults else ""
         return f"{', '.join(parts)}.{faults}"
 

@@ -70,8 +70,9 @@ def deciding_quantity(plans: Sequence[ComparisonPlan]) -> Quantity:
     if plan.focus != "finish" and not any(task.delay for task in plan.tasks):
         return TOTAL_TIME
     speeds = {speed for entry in plan.entries for speed in entry.speeds}
-    # A short wait says little if a slow worker then takes the task, or if a fault makes it start over.
-    return AVERAGE_FINISH if plan.focus == "finish" or plan.faults or len(speeds) > 1 else AVERAGE_WAIT
+    # A short wait says little if a slow worker then takes the task, or if a fault or a failure makes it start over.
+    starts_over = plan.faults or plan.setup.has_failures
+    return AVERAGE_FINISH if plan.focus == "finish" or starts_over or len(speeds) > 1 else AVERAGE_WAIT
 
 
 def _for_groups(plan: ComparisonPlan) -> Quantity | None:

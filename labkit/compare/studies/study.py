@@ -148,8 +148,8 @@ def study(
 ) -> Study:
     """Find out when each strategy wins, and whether the difference is luck.
 
-    Strategies are ranked by the average wait, or by the total time if all tasks arrive at once. With faults or workers
-    of different speeds, the average time to finish decides. ``measure`` or ``focus`` overrides that.
+    Strategies are ranked by the average wait, or by the total time if all tasks arrive at once. With faults, failing
+    tasks or workers of different speeds, the average time to finish decides. ``measure`` or ``focus`` overrides that.
 
     Varying ``utilization`` stretches the arrival times to suit the first strategy's workers. Varying ``workers`` keeps
     the utilization of ``poisson`` the same. Unless there are faults, ``poisson`` also gets a warm-up, which counts

@@ -8,7 +8,7 @@ from itertools import chain
 
 from labkit.base.words import called, listed
 from labkit.faults import speed_factor
-from labkit.ledger import Event, Kind
+from labkit.ledger import Event
 from labkit.ledger.notices import EXIT_STATUS, NORMAL_EXIT, NoticeKind
 from labkit.results.explanation.departures import departures_of
 from labkit.results.explanation.limits import unused_limits
@@ -72,32 +72,39 @@ def oddities(facts: RunFacts) -> Iterator[Finding]:
 
 def _exceptions(facts: RunFacts) -> Iterator[Raised]:
     by_class: defaultdict[str, list[Event]] = defaultdict(list)
-    for event in facts.ledger.events({Kind.FAILED}):
-        if event.note and event.worker and facts.records[event.worker].probed:
-            by_class[event.note.partition(":")[0]].append(event)
+    in_handlers = True
+    for event in facts.errors:
+        error_class = (event.note or "").partition(":")[0]
+        is_probed = bool(event.worker) and facts.records[event.worker or ""].probed
+        # A built-in worker records an invalid task as a sentence, without a class.
+        if is_probed or (event.worker and error_class.isidentifier()):
+            by_class[error_class].append(event)
+            in_handlers = in_handlers and not is_probed
     classes = tuple(by_class)
     for error_class in classes[:MAX_ERRORS]:
         events = by_class[error_class]
         errors = tuple({event.note for event in events if event.note})
         if len(errors) > 1:
             errors = (error_class,)
-        yield Raised(_workers(events), errors, _tasks(facts, events))
+        yield Raised(_workers(events), errors, _tasks(facts, events), in_handlers)
     if others := classes[MAX_ERRORS:]:
         events = list(chain.from_iterable(by_class[error_class] for error_class in others))
-        yield Raised(_workers(events), others, _tasks(facts, events))
+        yield Raised(_workers(events), others, _tasks(facts, events), in_handlers)
 
 
 @dataclass(frozen=True)
 class Raised(Finding):
-    """The workers' callbacks raised these ``errors``: one exception with its message, or names of classes."""
+    """The workers' callbacks or handlers raised these ``errors``: one exception with its message, or class names."""
 
     workers: tuple[str, ...]
     errors: tuple[str, ...]
     tasks: TaskWords
+    in_handlers: bool = False
 
     def text(self) -> str:
         errors = listed([f"`{as_plain_text(error)}`" for error in self.errors], "or")
-        return f"{_callback(self.workers)} raised {errors} on {self.tasks}"
+        source = "The handler" if self.in_handlers else _callback(self.workers)
+        return f"{source} raised {errors} on {self.tasks}"
 
 
 def _skips(facts: RunFacts) -> Iterator[TookNoTime]:

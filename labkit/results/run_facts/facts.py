@@ -12,7 +12,7 @@ from labkit.base.words import duration
 from labkit.faults import speed_factor
 from labkit.ledger import Event, Kind, Ledger, Span
 from labkit.ledger.connections import LIFECYCLE, ConnectionTimes, connection_times
-from labkit.ledger.events import RETURNED_AT_ONCE, WHICH_UNKNOWN
+from labkit.ledger.events import PLANNED_FAILURE, RETURNED_AT_ONCE, WHICH_UNKNOWN
 from labkit.ledger.evidence import Evidence, mode_of
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.worker_record import done_or_acknowledged
@@ -128,6 +128,12 @@ class RunFacts:
         """How often the lab saw a worker finish each task, by task ID. An acknowledgement alone doesn't count."""
         times = Counter(attempt.task_id for attempt in self.attempts if attempt.how == "finished")
         return times - Counter(event.task_id or "" for event in self.skips)
+
+    @cached_property
+    def errors(self) -> list[Event]:
+        """The events of the attempts that failed with a known error, other than those that the lab made fail."""
+        failures = self.ledger.events({Kind.FAILED})
+        return [event for event in failures if event.note and not event.note.startswith(PLANNED_FAILURE)]
 
     @cached_property
     def skips(self) -> list[Event]:

@@ -83,11 +83,7 @@ def faults_of(
     if "crash" not in kinds:
         records = ledger.worker_records()
         kills = {(deed.client, deed.time) for deed in ledger.interventions() if deed.action is Action.KILL}
-        loops_ended = [action.time for action in ledger.actions if action.what is Action.END_LOOP]
         for event in ledger.events({Kind.CRASHED}):
-            # Ending a race's requeue loop interrupts the attempts that are in progress.
-            if compared and loops_ended and event.time >= loops_ended[0]:
-                continue
             # A scale-down is part of the strategy.
             if scaling is not None and scaling.removed(event.worker or "", event.time):
                 continue
