@@ -2,7 +2,7 @@
 
 from labkit.results.comparisons.comparison_table import Row, rows
 from labkit.results.ranking.measures import TOTAL_TIME, WORKER_SECONDS
-from labkit.results.ranking.rule import finish_measures
+from labkit.results.ranking.rule import finish_measure
 from labkit.results.ranking.verdict import Verdict
 
 # Shown unless they are zero for every strategy
@@ -24,15 +24,14 @@ def key_rows(verdict: Verdict) -> list[Row]:
     if verdict.price is not None:
         measures.append(verdict.price.measure)
     measures.append(TOTAL_TIME)
-    optional = [measure.heading for measure in finish_measures(verdict.results, verdict.groups)]
+    optional = [finish_measure(verdict.results, group).heading for group in verdict.groups]
     optional.append("Out of order")
     if any(result.facts.scaling is not None for result in verdict.results):
         optional += SCALER_ROWS
     optional += TEAM_ROWS if verdict.teams_differ else SAME_TEAM_ROWS
     differing = [heading for heading in optional if heading in table and _differs(table[heading])]
-    headings = [measure.heading for measure in measures]
-    in_order = dict.fromkeys([headings[0], *done, *harm, *headings, *differing])
-    return [table[heading] for heading in in_order if heading in table]
+    headings = dict.fromkeys([*harm, *(measure.heading for measure in measures), *done, *differing])
+    return [table[heading] for heading in headings if heading in table]
 
 
 def _differs(row: Row) -> bool:

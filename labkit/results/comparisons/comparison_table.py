@@ -224,7 +224,7 @@ def _groups(verdict: Verdict) -> list[Group]:
 def _finish(measure: Measure) -> _Metric:
     if measure.heading.startswith(FINISH_MEAN.heading):
         return _times(measure, "the average time from publishing a task until it finished")
-    return _times(measure, "95% of the finished tasks finished within this time of being published")
+    return _times(measure, "95% of the tasks finished within this time of being published")
 
 
 def _wait_pair(group: Group | None) -> Iterator[_Metric]:

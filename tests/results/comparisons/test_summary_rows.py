@@ -10,7 +10,6 @@ from support.results.simulated_runs import in_turns, scripted, simulated, took, 
 from labkit.ledger import Kind
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.comparisons.comparison_summary import key_rows
-from labkit.results.comparisons.comparison_table import other_differences
 
 pytestmark = pytest.mark.quick
 
@@ -139,11 +138,11 @@ def test_bursts_are_shown_in_the_workloads_own_time_and_only_for_a_complete_run(
     assert cells(comparison, "Time per burst") == [("4.0 s to 8.0 s", 3), ("–", None)]
 
 
-def test_an_incomplete_run_has_no_count_of_tasks_out_of_order():
+def test_an_incomplete_run_counts_its_finished_tasks_that_were_out_of_order():
     tasks = workload(*({"cost": cost, "key": "a"} for cost in (3, 1, 1)))
     about = {"focus": "order"}
     comparison = compared(simulated("a", tasks, about=about), simulated("b", tasks, lost=1, about=about))
-    assert cells(comparison, "Out of order") == [("1", 1), ("–", None)]
+    assert cells(comparison, "Out of order") == [("1", 1), ("1", 1)]
 
 
 def test_the_value_over_the_ideal_is_a_share():
@@ -170,43 +169,6 @@ def test_each_class_has_its_median_its_percentile_and_its_average():
     assert waits[2].meaning == "the average time from publishing until a task started"
 
 
-@pytest.mark.parametrize(
-    ("focus", "workers", "is_shown"), [("", 1, True), ("", 4, False), ("class", 1, False)]
-)
-def test_the_waits_of_all_tasks_join_those_of_the_classes_if_the_focus_is_a_guess_and_they_differ(
-    focus, workers, is_shown
-):
-    tasks = workload(*({"cost": 1, "task_class": label} for label in "xyxy"))
-    about = {"focus": focus}
-    comparison = compared(simulated("a", tasks, 4, about=about), simulated("b", tasks, workers, about=about))
-    assert ("Median wait" in table(comparison)) is is_shown
-
-
-def with_a_flood(focus=""):
-    """Return two results whose tasks have classes, and whose small customer either waits or comes first."""
-    flood = [{"cost": 1, "key": "big", "task_class": label} for label in "xyxyxy"]
-    tasks = workload(*flood, {"cost": 1, "key": "small", "task_class": "y"})
-    about = {"focus": focus}
-    fair = simulated("fair", tasks, 1, prefer=lambda task: task.key == "small", about=about)
-    return simulated("in order", tasks, 1, about=about), fair
-
-
-def test_a_guessed_focus_adds_the_differences_that_would_decide_another_one():
-    comparison = compared(*with_a_flood())
-    heading = "Median wait, other customer"
-    assert cells(comparison, heading) == [("6.0 s", 6), ("0 s", 0)]
-    assert (
-        comparison.meanings[heading]
-        == "the median wait for the other customer, which would count with another focus"
-    )
-    assert heading in picked(comparison)
-    assert [measure.heading for measure in other_differences(comparison.verdict)] == [heading]
-
-
-def test_a_requested_focus_adds_no_other_differences():
-    assert other_differences(compared(*with_a_flood("class")).verdict) == []
-
-
 def test_a_single_task_out_of_order_is_a_difference():
     tasks = workload({"cost": 2, "key": "a"}, {"cost": 1, "key": "a"})
     comparison = compared(simulated("a", tasks, 2), simulated("b", tasks, 2, assign=in_turns(1)))
@@ -214,14 +176,32 @@ def test_a_single_task_out_of_order_is_a_difference():
     assert cells(comparison, "Out of order") == [("1", 1), ("0", 0)]
 
 
-def test_the_longest_time_to_finish_has_a_row_if_it_decides():
-    tasks = workload(1, *[{"cost": 1, "delay": 2}] * 39)
-    later = [(index + 1, "Ada", 2 * index, 2 * index, 2 * index + 1) for index in range(1, 40)]
-    comparison = compared(*(scripted(f"{end} s", tasks, [(1, "Ada", 0, 0, end), *later]) for end in (1, 2)))
-    heading = "Longest time to finish"
-    assert cells(comparison, heading) == [("1.0 s", 1), ("2.0 s", 2)]
-    assert comparison.meanings[heading] == "the longest time from publishing a task until it finished"
-    assert picked(comparison)[0] == heading
+def test_the_order_has_no_row_if_the_user_chose_another_goal():
+    tasks = workload({"cost": 2, "key": "a"}, {"cost": 1, "key": "a"})
+    assert "Out of order" not in table(compared(simulated("a", tasks, 2)).with_goal("time"))
+
+
+def test_failed_attempts_and_dead_lettered_tasks_have_rows_only_if_a_task_failed():
+    failed = [Kind.FAILED, Kind.REQUEUED]
+    attempts = [
+        (1, "Ada", 0, 0, 1, failed),
+        (1, "Ada", 1, 1, 2),
+        (2, "Ada", 2, 2, 3, [Kind.FAILED, Kind.DEAD_LETTERED]),
+    ]
+    calm = simulated("calm", workload(1, 1), ["Ada"])
+    comparison = compared(scripted("failing", workload(1, 1), attempts), calm)
+    assert cells(comparison, "Failed attempts") == [("2", 2), ("0", 0)]
+    assert cells(comparison, "Dead-lettered") == [("1", 1), ("0", 0)]
+    assert picked(comparison)[:2] == ["Dead-lettered", "Failed attempts"]
+    counts = comparison.to_dataframe()[["failed_attempts", "dead_lettered", "missing"]]
+    assert counts.to_numpy().tolist() == [[2, 1, 1], [0, 0, 0]]
+    assert not {"Failed attempts", "Dead-lettered"} & table(compared(calm)).keys()
+
+
+def test_a_deadline_has_a_row_with_the_share_on_time():
+    comparison = compared(simulated("a", workload(1, 1, 1), 1)).with_goal(deadline=2.5)
+    assert picked(comparison)[0] == "Done within 2.5 s"
+    assert cells(comparison, "Done within 2.5 s") == [("66.6%", pytest.approx(2 / 3))]
 
 
 def test_a_run_that_sheds_load_has_times_except_for_a_class_that_never_started():

@@ -85,19 +85,23 @@ def test_the_winners_of_a_scenario_follow_from_its_tasks(scenario, deadline):
 
 
 def long_task_first(**goal):
-    """One worker gets a task of 10 s and then five of 1 s, either in that order or the short ones first."""
-    workload = [tasks.timed(10, priority=0), *(tasks.timed(1, priority=9) for _ in range(5))]
-    strategies = ["prefetch=1,name=in order", "priority-queue,publish_first=yes,name=short first"]
+    """One worker gets two tasks of 10 s and then five of 1 s. With priorities, those go before the second long one."""
+    workload = [
+        *(tasks.timed(10, priority=0) for _ in range(2)),
+        *(tasks.timed(1, priority=9) for _ in range(5)),
+    ]
+    workload[2] = tasks.timed(1, priority=9, delay=1)
+    strategies = ["prefetch=1,name=in order", "priority-queue,name=short first"]
     return simulate(strategies, workload, workers=1, seconds_per_dot=1, overhead=0, **goal)
 
 
 @pytest.mark.parametrize(
     ("goal", "winners"),
     [
-        ({"focus": "time"}, ["in order", "short first"]),
+        ({"focus": "safety"}, ["short first"]),
         ({"focus": "finish"}, ["short first"]),
-        ({"deadline": 3}, ["short first"]),
-        ({"deadline": 15}, ["in order", "short first"]),
+        ({"deadline": 12.5}, ["short first"]),
+        ({"deadline": 30}, ["in order", "short first"]),
     ],
 )
 def test_another_goal_gives_the_same_verdict_as_another_comparison(goal, winners):
@@ -110,9 +114,9 @@ def test_another_goal_gives_the_same_verdict_as_another_comparison(goal, winners
 
 
 def test_the_share_on_time_counts_all_tasks_unless_some_are_favored():
-    comparison = long_task_first(deadline=3)
-    assert list(comparison.to_dataframe().on_time_share) == pytest.approx([0, 3 / 6])
-    assert list(comparison.with_goal("class", 3).to_dataframe().on_time_share) == pytest.approx([0, 3 / 5])
+    comparison = long_task_first(deadline=12.5)
+    assert list(comparison.to_dataframe().on_time_share) == pytest.approx([1 / 7, 4 / 7])
+    assert list(comparison.with_goal("class", 12.5).to_dataframe().on_time_share) == pytest.approx([0, 3 / 5])
     assert "on_time_share" not in comparison.with_goal().to_dataframe()
 
 
