@@ -164,7 +164,7 @@ def unchecked_numbers(sentence, comparison, runs):
     if "worker-second" in sentence:
         costs = [cost(name) for name in runs if f"“{name}”" in sentence]
         check(
-            r"(?:used only|used|versus) ([\d,.]+)",
+            r"(?:used only|used|versus) (\d(?:[\d,.]*\d)?)",
             lambda number: any(is_shown_as(number, "s", seconds) for seconds in costs),
         )
     if counted := re.search(r"tasks? (out of order|left undone)", sentence):

@@ -69,7 +69,7 @@ def test_counts_are_integers_and_flags_are_booleans():
     frame = took(2.0, about={"simulated": True}).to_dataframe()
     assert set(frame.select_dtypes("integer")) == {
         *("done", "published", "lost", "stranded", "redelivered", "done_twice", "out_of_order"),
-        *("workers", "peak_workers", "interrupted"),
+        *("workers", "peak_workers", "interrupted", "missing", "dead_lettered", "failed_attempts"),
     }
     assert set(frame.select_dtypes("bool")) == {"winner", "simulated"}
     assert set(frame.select_dtypes(exclude=["integer", "bool", "float64"])) == {"strategy", "workload"}
@@ -99,20 +99,15 @@ def test_every_statistic_has_a_column_for_waiting_and_one_for_finishing():
     statistics = ("mean", "median", "95_percent", "99_percent", "longest")
     assert [row[f"waiting_{name}_seconds"] for name in statistics] == [49.5, 49.5, 94, 98, 99]
     assert [row[f"finish_{name}_seconds"] for name in statistics] == [51.5, 50.5, 95, 99, 200]
-    assert list(row.items())[-3:] == [("worker_seconds", 200), ("peak_workers", 1), ("interrupted", 0)]
+    assert list(row.items())[-6:-3] == [("worker_seconds", 200), ("peak_workers", 1), ("interrupted", 0)]
     assert row["workload"] == ""
     assert "simulated" not in row
 
 
-def test_an_incomplete_run_keeps_only_the_times_of_the_first_release():
+def test_an_incomplete_run_has_the_times_of_its_finished_tasks():
     row = record(simulated("a", workload(1, 1, 1), 1, speeds=[1], lost=1))
-    times = {name: value for name, value in row.items() if name.endswith("_seconds") and value is not None}
-    assert times == {
-        "makespan_seconds": 2,
-        "waiting_median_seconds": 0.5,
-        "waiting_95_percent_seconds": 1,
-        "worker_seconds": 2,
-    }
+    assert (row["missing"], row["makespan_seconds"], row["waiting_median_seconds"]) == (1, 2, 0.5)
+    assert (row["finish_mean_seconds"], row["finish_95_percent_seconds"]) == (1.5, 2)
     assert row["ratio_to_greedy"] is None
 
 

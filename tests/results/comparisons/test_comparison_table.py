@@ -40,16 +40,15 @@ def test_the_table_shows_what_the_comparison_is_about():
     assert cells(simulated_runs.order())["Out of order"] == ("6", "0", "0")
 
 
-def test_an_incomplete_run_has_no_total_time_wait_or_throughput():
+def test_an_incomplete_run_has_the_total_time_and_throughput_of_its_finished_tasks():
     comparison = simulated_runs.crash()
     table = cells(comparison)
     assert table["Lost"] == ("10", "0", "0")
     assert table["Stranded"] == ("0", "0", "5")
-    assert table["Total time"] == ("incomplete", "6.00 s", "incomplete")
-    assert table["Median wait"] == ("–", "2.5 s", "–")
+    assert table["Total time"] == ("4.00 s", "6.00 s", "5.00 s")
     values = {row.heading: row.values for row in comparison.rows}
-    assert values["Total time"] == (None, 6.0, None)
-    assert values["Throughput"] == (None, 4.0, None)
+    assert values["Total time"] == (4.0, 6.0, 5.0)
+    assert values["Throughput"] == (14 / 4, 24 / 6, 19 / 5)
 
 
 def test_the_ideal_is_left_out_if_a_run_beat_it_or_a_fault_changed_the_team():
@@ -168,11 +167,15 @@ def test_totals_and_rates_use_units_that_suit_the_workload(seconds, speed_up, to
     assert table["Throughput"] == (throughput,)
 
 
-@pytest.mark.parametrize(("classes", "shown"), [("abcd", ["a", "b", "c", "d"]), ("abcde", ["a", "other"])])
+@pytest.mark.parametrize(
+    ("classes", "shown"), [("abcd", ["a", "other", "b", "c", "d"]), ("abcde", ["a", "other"])]
+)
 def test_many_classes_are_contrasted_with_the_favored_one(classes, shown):
     tasks = workload(*({"cost": cost, "task_class": label} for cost, label in enumerate(classes, 1)))
     headings = [
-        heading for heading in cells(Comparison((simulated("a", tasks),))) if heading.startswith("Median")
+        heading
+        for heading in cells(Comparison((simulated("a", tasks),)))
+        if heading.startswith("Median wait,")
     ]
     assert headings == [f"Median wait, {label} tasks" for label in shown]
 

@@ -106,8 +106,8 @@ def test_a_strategy_with_a_line_of_its_own_has_room_for_a_long_name(name, lines)
 def test_names_and_headings_are_folded_to_fit_several_measures_on_a_line():
     comparison = named(simulated_runs.flood(), "our workers with a pool of 8 and prefetch 16, v{}")
     lines = table_lines(str(Comparison(comparison.results * 2)))
-    assert [line.split()[-1] for line in lines[1:3]] == ["busiest", "customer"]
-    assert [line[:16].strip() for line in lines[4:7]] == [
+    assert "busiest" in lines[2] and "customer" in lines[3]
+    assert [line[:16].strip() for line in lines[5:8]] == [
         "our workers with",
         "a pool of 8 and",
         "prefetch 16, v0",

@@ -46,16 +46,15 @@ def pool(slots):
 @pytest.mark.parametrize(
     ("make", "headings"),
     [
-        (simulated_runs.uneven, ["Total time", "Median wait", "Tasks per worker"]),
-        (simulated_runs.order, ["Out of order", "Total time", "Longest wait", "Tasks per worker"]),
-        (simulated_runs.crash, ["Lost", "Stranded", "Total time", "Done", "Tasks per worker"]),
+        (simulated_runs.uneven, ["Total time", "Tasks per worker"]),
+        (simulated_runs.order, ["Total time", "Out of order", "Tasks per worker"]),
+        (simulated_runs.crash, ["Lost", "Stranded", "Done twice", "Total time", "Done", "Tasks per worker"]),
         (
             simulated_runs.short_behind_long,
             [
-                "Median wait, short tasks",
+                "p95 time to finish, short tasks",
                 "Total time",
-                "p95 wait, short tasks",
-                "p95 wait",
+                "Average time to finish, long tasks",
                 "Tasks per worker",
             ],
         ),
@@ -76,9 +75,9 @@ def test_the_ideal_is_picked_only_for_teams_of_the_same_size():
     assert picked(compared(first, replace(second, workers=2))) == ["Total time", "Worker-seconds", "Workers"]
 
 
-def test_a_scaler_and_a_fixed_team_are_compared_on_cost_waits_and_interruptions():
+def test_a_scaler_and_a_fixed_team_are_compared_on_cost_and_interruptions():
     comparison = compared(Result.from_run(returning()), simulated("fixed", workload(1, 1), 2))
-    assert picked(comparison) == ["Total time", "Worker-seconds", "p95 wait", "Peak workers", "Interrupted"]
+    assert picked(comparison) == ["Total time", "Worker-seconds", "Peak workers", "Interrupted"]
     assert "Workers" not in table(comparison)
     assert cells(comparison, "Peak workers") == [("3", 3), ("2", 2)]
     assert cells(comparison, "Interrupted") == [("1", 1), ("0", 0)]
