@@ -600,7 +600,7 @@ def test_the_sentence_counts_tasks_done_twice_and_failed_attempts():
 
 def test_runs_side_by_side_share_the_time_axis():
     chart = charts.timeline([even(2, 2, "short"), even(2, 6, "long")])
-    assert chart.title == "The run took 1.0 s with “short” and 3.0 s with “long”"
+    assert chart.title == "Tasks on each worker over time"
     first, second = (axes.get_xlim() for axes in chart.axes[:2])
     assert first == second
     left = [axes.get_position().x0 for axes in chart.axes[:2]]

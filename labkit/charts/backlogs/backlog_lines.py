@@ -1,33 +1,23 @@
-"""Count the unfinished tasks of several runs over time, and say how the runs differ."""
+"""Count the unfinished tasks of several runs over time."""
 
 import math
-from collections.abc import Collection, Sequence
 from operator import attrgetter
-from typing import NamedTuple
 
 import numpy as np
 
 from labkit.base.words import plural
-from labkit.charts.drawing.chart_input import ChartInput, value_range
+from labkit.charts.drawing.chart_input import ChartInput
 from labkit.charts.drawing.comparison_frame import missing_label
 from labkit.charts.drawing.line_labels import Numbers
 from labkit.charts.waiting_times.waits_text import (
     has_publish_times,
     has_unseen_tasks,
-    strategies_text,
-    where_missing,
 )
 from labkit.ledger import Kind
 from labkit.results.comparisons.comparison import Result
 from labkit.results.one_run.simulated import SimulatedFacts
 from labkit.results.phrases import quoted
-from labkit.results.ranking.measures import TOTAL_TIME
 from labkit.results.run_facts.facts import RunFacts
-from labkit.results.verdict_wording.chance import may_be_chance
-
-MIN_RATIO = 1.25  # between two backlogs, for a title to contrast them
-MIN_DIFFERENCE = 2  # tasks
-PEAK = "peak"
 
 
 class Backlog:
@@ -44,13 +34,21 @@ class Backlog:
         self.peak = int(np.nanmax(self.counts, initial=0))
         self.end = float(self.times.max(initial=0.0))
         self.peak_time = float(self.times[np.nanargmax(self.counts)]) if self.peak else 0.0
-        self.is_averaged = False
         self.left = 0 if self.is_sampled else int(self.counts[-1])
 
     @property
     def end_text(self) -> str:
         """When the line ends, in the workload's own units."""
         return self.result.facts.time_text(self.end)
+
+    @property
+    def title(self) -> str:
+        """The title of a chart with no other line."""
+        if self.left and has_unseen_tasks(self.result.facts):
+            return f"{plural(self.left, 'task')} had no recorded finish"
+        if self.left:
+            return f"{plural(self.left, 'task was', 'tasks were')} never finished"
+        return f"The backlog peaked at {plural(self.peak, 'task')}"
 
     @property
     def task_seconds(self) -> float:
@@ -77,7 +75,6 @@ class Backlog:
         edges = np.unique(np.append(np.arange(0, self.end, interval), self.end))
         self.counts = np.append(np.diff(np.interp(edges, self.times, areas)) / np.diff(edges), self.left)
         self.times = edges
-        self.is_averaged = True
 
     def sentence(self) -> str:
         """Return the line in words."""
@@ -88,144 +85,6 @@ class Backlog:
         warning = f" ({self.warning})" if self.warning else ""
         peak = f"peaked at {self.peak:,} after {time_text(self.peak_time)}"
         return f"With {quoted(self.result.name)}, the backlog {peak} and {ending}{warning}."
-
-
-class Finding(NamedTuple):
-    """A chart's ``title``, and the matching ``values`` for the labels, with their ``heading`` and their ``heights``."""
-
-    title: str
-    heading: str
-    values: list[str]
-    heights: list[float]
-
-
-def finding_of(backlogs: Sequence[Backlog]) -> Finding:
-    """Return the first difference that there is: in unfinished tasks at the end, peaks, durations or averages."""
-    if any(backlog.left for backlog in backlogs):
-        values = [_cleared_at(backlog) for backlog in backlogs]
-        return Finding(_leftovers(backlogs), "cleared at", values, _heights_by_end(backlogs))
-    if len({backlog.is_sampled for backlog in backlogs}) > 1:
-        return _with_peaks("Some of these backlogs were only sampled, so they may be too low", backlogs)
-    if backlogs[0].is_averaged:
-        return _by_average(backlogs) or _by_duration(backlogs) or _alike_on_average(backlogs)
-    # The time of the last task says little about a backlog that was cleared several times.
-    recurs = any(np.any(backlog.counts[:-1] == 0) for backlog in backlogs)
-    ends = [backlog.end for backlog in backlogs]
-    recurs = recurs and max(ends) <= MIN_RATIO * min(ends)
-    measures = (_by_peak, _by_average, _by_duration) if recurs else (_by_peak, _by_duration, _by_average)
-    return next(filter(None, (measure(backlogs) for measure in measures)), None) or _alike(backlogs)
-
-
-def _with_peaks(title: str, backlogs: Sequence[Backlog]) -> Finding:
-    peaks = [backlog.peak for backlog in backlogs]
-    return Finding(title, PEAK, [f"{peak:,}" for peak in peaks], [*map(float, peaks)])
-
-
-def _cleared_at(backlog: Backlog) -> str:
-    if backlog.is_sampled or has_unseen_tasks(backlog.result.facts):
-        return "?"
-    return "never" if backlog.left else backlog.end_text
-
-
-def _amount(count: int, backlogs: Sequence[Backlog]) -> str:
-    return plural(count, "message" if backlogs[0].is_sampled else "task")
-
-
-def _names(chosen: Sequence[Backlog], backlogs: Sequence[Backlog]) -> str:
-    return strategies_text([backlog.result for backlog in chosen], len(backlogs))
-
-
-def _exceeds(high: float, low: float) -> bool:
-    return high >= MIN_RATIO * low and high - low >= max(MIN_DIFFERENCE, math.sqrt(high + low))
-
-
-def _leftovers(backlogs: Sequence[Backlog]) -> str:
-    stuck = [backlog for backlog in backlogs if backlog.left]
-    most = max(backlog.left for backlog in stuck)
-    predicate = f"{'was' if most == 1 else 'were'} never finished"
-    if any(has_unseen_tasks(backlog.result.facts) for backlog in stuck):
-        predicate = "had no recorded finish"
-    where = where_missing([(backlog.result, backlog.left) for backlog in stuck], len(backlogs))
-    return f"{plural(most, 'task')} {predicate}{where}"
-
-
-def _by_peak(backlogs: Sequence[Backlog]) -> Finding | None:
-    worst = max(backlogs, key=attrgetter("peak"))
-    lowest = min(backlog.peak for backlog in backlogs)
-    if not _exceeds(worst.peak, lowest):
-        return None
-    best = [backlog for backlog in backlogs if not _exceeds(backlog.peak, lowest)]
-    limit = max(backlog.peak for backlog in best)
-    high = f"{_amount(worst.peak, backlogs)} with {quoted(worst.result.name)}"
-    title = f"The backlog grew to {high}, but never passed {limit:,}"
-    if worst.is_sampled:
-        title = f"RabbitMQ reported up to {high}, but {f'at most {limit:,}' if limit else 'none'}"
-    return _with_peaks(f"{title} with {_names(best, backlogs)}", backlogs)
-
-
-def _by_duration(backlogs: Sequence[Backlog]) -> Finding | None:
-    slowest = max(backlogs, key=attrgetter("end"))
-    fastest = min(backlogs, key=attrgetter("end"))
-    if slowest.is_sampled or len({backlog.result.facts.conditions.speed_up for backlog in backlogs}) > 1:
-        return None
-    if TOTAL_TIME.is_noise(fastest.end, slowest.end) or not TOTAL_TIME.beats(fastest.result, slowest.result):
-        return None
-    if may_be_chance(fastest.result, slowest.result, [TOTAL_TIME]):
-        return None
-    best = [
-        backlog
-        for backlog in backlogs
-        if backlog is not slowest and not TOTAL_TIME.beats(fastest.result, backlog.result)
-    ]
-    limit = max(best, key=attrgetter("end")).end_text
-    cleared = f"The backlog was cleared within {limit} with {_names(best, backlogs)}"
-    title = f"{cleared}, but took {slowest.end_text} with {quoted(slowest.result.name)}"
-    values = [backlog.end_text for backlog in backlogs]
-    return Finding(title, "cleared at", values, _heights_by_end(backlogs))
-
-
-def _heights_by_end(backlogs: Sequence[Backlog]) -> list[float]:
-    """Return where a line stays, or for one that falls to zero, a height of its own: the later it ends, the higher."""
-    cleared = sorted((backlog for backlog in reversed(backlogs) if not backlog.left), key=attrgetter("end"))
-    step = min(backlog.left or np.nanmax(backlog.counts) for backlog in backlogs) / (len(cleared) + 1)
-    return [backlog.left or step * (cleared.index(backlog) + 1) for backlog in backlogs]
-
-
-def _averages(backlogs: Sequence[Backlog]) -> dict[Backlog, float]:
-    """Return each backlog's average until it was cleared."""
-    return {backlog: backlog.task_seconds / (backlog.end or 1.0) for backlog in backlogs}
-
-
-def _with_averages(title: str, averages: Collection[float]) -> Finding:
-    return Finding(title, "average", [f"{average:,.0f}" for average in averages], list(averages))
-
-
-def _by_average(backlogs: Sequence[Backlog]) -> Finding | None:
-    averages = _averages(backlogs)
-    worst = max(backlogs, key=averages.__getitem__)
-    lowest = min(averages.values())
-    if worst.is_sampled or not _exceeds(averages[worst], lowest):
-        return None
-    best = [backlog for backlog in backlogs if not _exceeds(averages[backlog], lowest)]
-    high = f"{_amount(round(averages[worst]), backlogs)} with {quoted(worst.result.name)}"
-    low = f"{value_range([averages[backlog] for backlog in best], ',.0f')} with {_names(best, backlogs)}"
-    return _with_averages(f"The backlog averaged {high}, but only {low}", averages.values())
-
-
-def _alike_on_average(backlogs: Sequence[Backlog]) -> Finding:
-    averages = _averages(backlogs).values()
-    limit = _amount(math.ceil(max(averages)), backlogs)
-    return _with_averages(f"The backlog averaged at most {limit} with {_names(backlogs, backlogs)}", averages)
-
-
-def _alike(backlogs: Sequence[Backlog]) -> Finding:
-    peaks = [backlog.peak for backlog in backlogs]
-    if not max(peaks):
-        return _with_peaks(f"No backlog was seen with {_names(backlogs, backlogs)}", backlogs)
-    verb = "peaked at" if len(set(peaks)) == 1 else "never passed"
-    subject = "The sampled backlog" if backlogs[0].is_sampled else "The backlog"
-    title = f"{subject} {verb} {_amount(max(peaks), backlogs)} with {_names(backlogs, backlogs)}"
-    return _with_peaks(title, backlogs)
 
 
 def _recorded(facts: RunFacts) -> tuple[Numbers, Numbers]:

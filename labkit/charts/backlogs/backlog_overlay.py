@@ -10,10 +10,10 @@ from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
 from labkit.base.words import duration, some
-from labkit.charts.backlogs.backlog_lines import PEAK, Backlog, finding_of
+from labkit.charts.backlogs.backlog_lines import Backlog
 from labkit.charts.drawing.caller_axes import CallerAxes
 from labkit.charts.drawing.chart import BROKER_DOWN, Panel
-from labkit.charts.drawing.colours import ALARM, GREY, MIDDLE, PAPER, TROUBLE
+from labkit.charts.drawing.colours import ALARM, GREY, TROUBLE
 from labkit.charts.drawing.comparison_frame import FROM_WORKERS, framed, time_scale
 from labkit.charts.drawing.line_labels import LabelColumn, LineLabel, Numbers, marker_places, told_apart
 from labkit.charts.drawing.strategy_lines import LineStyle, run_styles
@@ -24,6 +24,7 @@ from labkit.results.phrases import one_line, quoted
 from labkit.results.run_facts.fault_records import OUTAGE, FaultRecord
 from labkit.results.verdict_wording.circumstances import label_warning
 
+TITLE = "Backlog over time"
 FROM_SAMPLES = "samples from RabbitMQ"
 HEIGHT = 3.5  # inches
 MIN_HEIGHT = 2.7
@@ -45,7 +46,6 @@ def draw_overlay(comparison: Comparison, target: Target) -> Surface:
         return target.empty("There is no backlog to show", reason)
     backlogs = [backlog for backlog, _ in drawn]
     interval = _average_if_jagged(backlogs)
-    finding = finding_of(backlogs)
     is_sampled = all(backlog.is_sampled for backlog in backlogs)
     scale = time_scale(comparison)
     chart: Surface
@@ -55,9 +55,8 @@ def draw_overlay(comparison: Comparison, target: Target) -> Surface:
         chart.footnote(label_warning(comparison.results))
     else:
         sentence = " ".join(backlog.sentence() for backlog in backlogs)
-        chart = framed(
-            comparison, finding.title, sentence, FROM_SAMPLES if is_sampled else FROM_WORKERS, target
-        )
+        title = TITLE if len(comparison) > 1 else backlogs[0].title
+        chart = framed(comparison, title, sentence, FROM_SAMPLES if is_sampled else FROM_WORKERS, target)
     _add_caveats(chart, comparison, backlogs)
     if interval:
         chart.caveat(f"Each step of a line is the average over {duration(interval * scale.factor)}.")
@@ -79,11 +78,9 @@ def draw_overlay(comparison: Comparison, target: Target) -> Surface:
         name = one_line(backlog.result.name)
         _draw_line(panel, backlog, style | {"label": name}, end, marker_places(number, len(styles)))
         warning = "sampled" if backlog.is_sampled and not is_sampled else backlog.warning
-        # Only a peak, or a backlog that stays, has a height to point at.
-        is_linked = finding.heading == PEAK or bool(backlog.left)
-        labels.append(
-            LineLabel(name, style, finding.heights[number], finding.values[number], warning, is_linked)
-        )
+        # A backlog that was cleared has no end to point at, so the names are listed in the order of the lines.
+        height = backlog.left or backlog.task_seconds / end
+        labels.append(LineLabel(name, style, height, warning=warning, is_linked=bool(backlog.left)))
     key = _draw_faults(panel, comparison)
     if isinstance(chart, CallerAxes):
         names = [label.name + f" ({label.warning})" * bool(label.warning) for label in labels]
@@ -100,10 +97,8 @@ def draw_overlay(comparison: Comparison, target: Target) -> Surface:
     )
     panel.foot("Time since the start of the run" if is_sampled else TIME_LABEL)
     min_height = HEIGHT / 2 if target.format.figsize else MIN_HEIGHT
-    column = LabelColumn(panel, labels, min_height, finding.heading)
+    column = LabelColumn(panel, labels, min_height)
     scale.set_ticks(panel, end, width=chart.width - 1 - column.width)
-    for backlog, label in zip(backlogs, labels, strict=True):
-        _draw_pointer(panel, backlog, label, end)
     chart.arrange(max(HEIGHT, column.height), max(min_height, column.height))
     column.place()
     return chart
@@ -172,17 +167,6 @@ def _extremes(times: Numbers, counts: Numbers) -> list[int]:
     for start, column in zip(starts, np.split(counts, starts[1:]), strict=True):
         kept |= {start + column.argmin(), start + column.argmax(), start + len(column) - 1}
     return sorted(kept)
-
-
-def _draw_pointer(panel: Panel, backlog: Backlog, label: LineLabel, end: float) -> None:
-    """Lead the eye to a label, from the peak of its line."""
-    if backlog.left or not label.is_linked:
-        return
-    last = np.flatnonzero(backlog.counts >= min(label.height, np.nanmax(backlog.counts)))[-1]
-    time = backlog.times[min(int(last) + 1, len(backlog.times) - 1)]
-    panel.plot([time, end], [label.height] * 2, color=MIDDLE, linewidth=0.6, zorder=2)
-    dot: LineStyle = {"markersize": 8, "markeredgecolor": PAPER, "clip_on": False, "zorder": 6}
-    panel.plot(time, label.height, "o", color=label.style["color"], **dot)
 
 
 def _draw_faults(panel: Panel, comparison: Comparison) -> list[Artist]:

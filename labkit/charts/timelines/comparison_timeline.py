@@ -31,7 +31,7 @@ from labkit.charts.drawing.comparison_frame import (
 from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.charts.drawing.target import Surface, Target, render
 from labkit.charts.drawing.text_metrics import names_in, shorten, width_of
-from labkit.charts.timelines import timeline_findings, timeline_key, timeline_text
+from labkit.charts.timelines import timeline_key, timeline_text
 from labkit.charts.timelines.team_marks import team_styles
 from labkit.charts.timelines.timeline_ink import density_note, is_dense
 from labkit.charts.timelines.timeline_labels import GROUND, TimelineLabels
@@ -39,7 +39,7 @@ from labkit.charts.timelines.timeline_layout import Edges, even_rows, lane_count
 from labkit.charts.timelines.timeline_rows import TimelineRows
 from labkit.charts.timelines.timeline_styles import FAULT_LINE, STYLES, StyledSpans, styled_spans
 from labkit.results.comparisons.comparison import Comparison, Result
-from labkit.results.phrases import one_line
+from labkit.results.phrases import SIMULATED, one_line, quoted
 from labkit.results.ranking.focus import class_name
 from labkit.results.run_facts.fault_records import FaultRecord
 from labkit.results.run_facts.run_history import RunHistory, history_of
@@ -185,9 +185,22 @@ def _surface(comparison: Comparison, histories: Sequence[RunHistory], target: Ta
         return axes
     runs = inputs_of(comparison)
     sentence = " ".join(with_names(runs, map(timeline_text.sentence, histories)))
-    chart = framed(comparison, timeline_findings.title(comparison, histories), sentence, FROM_WORKERS, target)
+    chart = framed(comparison, _title(comparison, histories), sentence, FROM_WORKERS, target)
+    if comparison.verdict.unfair:
+        chart.caveat("These runs didn't have the same conditions, so their times aren't comparable.", ALARM)
     chart.playable_runs = runs
     return chart
+
+
+def _title(comparison: Comparison, histories: Sequence[RunHistory]) -> str:
+    """Return what is plotted, or how the run ended if there is only one. Any warnings come first."""
+    title = timeline_text.TITLE_OF_SEVERAL
+    if len(comparison) == 1:
+        title = f"{quoted(comparison[0].name)}: {timeline_text.title(histories[0])}"
+    simulated = [history.facts.conditions.simulated for history in histories]
+    if any(simulated):
+        title = f"{SIMULATED if all(simulated) else 'Partly simulated'}: {title}"
+    return f"{label_warning(comparison.results)} {title}".lstrip()
 
 
 def _add_panels(chart: Surface, comparison: Comparison, band_height: float, target: Target) -> list[Panel]:

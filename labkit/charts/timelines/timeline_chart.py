@@ -6,15 +6,15 @@ from typing import overload
 
 from matplotlib.artist import Artist
 
-from labkit.base.words import duration, plural, some
+from labkit.base.words import plural, some
 from labkit.charts.drawing.caller_axes import CallerAxes
 from labkit.charts.drawing.caption import caption_lines, setup_of
-from labkit.charts.drawing.chart import NAME_WIDTH, PAD, WIDTH, Chart, Panel, Size, Style
+from labkit.charts.drawing.chart import NAME_WIDTH, PAD, Chart, Panel, Size, Style
 from labkit.charts.drawing.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
 from labkit.charts.drawing.colours import GREY
 from labkit.charts.drawing.comparison_frame import FROM_MODEL, FROM_TAP, FROM_WORKERS
 from labkit.charts.drawing.target import AnyAxes, Surface, Target, axes_in, render
-from labkit.charts.drawing.text_metrics import LARGE, fit, names_in, width_of
+from labkit.charts.drawing.text_metrics import names_in, width_of
 from labkit.charts.drawing.time_scale import SHORT_TIME_LABEL, TIME_LABEL, TimeScale
 from labkit.charts.drawing.trouble_text import early_ack_note
 from labkit.charts.timelines import timeline_key, timeline_text
@@ -32,10 +32,8 @@ from labkit.charts.timelines.timeline_layout import (
 )
 from labkit.charts.timelines.timeline_rows import TimelineRows
 from labkit.charts.timelines.timeline_styles import STYLES, StyledSpans, styled_spans
-from labkit.ledger.evidence import Evidence
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.one_run.task_popups import task_popups
-from labkit.results.ranking.measures import TOTAL_TIME
 from labkit.results.run_facts.pace import difference_in_work, has_programs
 from labkit.results.run_facts.run_history import RunHistory
 
@@ -191,16 +189,25 @@ def _titled_chart(runs: Sequence[ChartInput], target: Target, time_scale: TimeSc
     if len(runs) == 1:
         title = timeline_text.title(histories[0], brief=False)
     else:
-        title = _title_of_several(run_names(runs), histories)
+        title = timeline_text.TITLE_OF_SEVERAL
         sentences = with_names(runs, sentences)
     chart = target.surface(title, " ".join(sentences))
     if not target.axes and not target.compact:
         for line in reversed(_caption(histories, chart.width - 3 * PAD)):
             chart.footnote(line)
     chart.caveat(time_scale.note)
+    if _work_differs(runs):
+        chart.caveat("These runs didn't do the same work, so their times aren't comparable.")
     if target.axes or target.format.title is not None or (target.compact and len(runs) > 1):
         chart.footnote(_caveats(runs, with_row_notes=bool(target.axes)))
     return chart
+
+
+def _work_differs(runs: Sequence[ChartInput]) -> bool:
+    """Return True if the user's programs, whose pace the lab doesn't set, did different work in these runs."""
+    if not any(run.facts.once(has_programs) for run in runs):
+        return False
+    return any(difference_in_work(runs[0].facts, other.facts) for other in runs[1:])
 
 
 def _caption(histories: Sequence[RunHistory], width: float) -> list[str]:
@@ -382,35 +389,3 @@ def _pool_lanes(history: RunHistory) -> int:
     """Return how many lanes of full height the run's pools would take."""
     slots = map(history.facts.conditions.slots_of, history.rows)
     return sum(min(count, MAX_TALL_SLOTS) for count in slots if count > 1)
-
-
-def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> str:
-    """Return which run was fastest and which slowest, if that is known and worth a title."""
-    ends = [history.end * history.facts.conditions.speed_up for history in histories]
-    order = sorted(range(len(histories)), key=ends.__getitem__)
-    fast = ends[order[0]]
-    slow = ends[order[-1]]
-    records = [record for each in histories for record in each.records.values()]
-    times_unknown = any(record.evidence is Evidence.DELIVERIES for record in records)
-    alike = TOTAL_TIME.is_noise(fast, slow)
-    if times_unknown or not histories[order[0]].spans:
-        return f"{len(histories)} runs on the same time axis"
-    counts = [history.facts.counts for history in histories]
-    incomplete = [name for name, count in zip(names, counts, strict=True) if count.done < count.total]
-    if len(incomplete) == 1:
-        return f"Not every task was finished with “{incomplete[0]}”"
-    if incomplete:
-        return f"{len(incomplete)} of the {len(histories)} runs didn't finish every task"
-    if any(history.facts.once(has_programs) for history in histories):
-        others = [history.facts for history in histories[1:]]
-        if any(difference_in_work(histories[0].facts, other) for other in others):
-            return "These runs didn't do the same work, so their times aren't comparable"
-        if len({len(history.workers) for history in histories}) > 1:
-            return "These runs had different numbers of workers"
-    if alike:
-        runs = "Both runs" if len(histories) == 2 else f"All {len(histories)} runs"
-        return f"{runs} took about the same time"
-    title = f"The run took {duration(fast)} with “{names[order[0]]}” and {duration(slow)} with “{names[order[-1]]}”"
-    if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) > 2:
-        return f"The {len(histories)} runs took between {duration(fast)} and {duration(slow)}"
-    return title

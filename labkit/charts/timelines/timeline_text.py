@@ -15,6 +15,7 @@ from labkit.results.one_run.run import warning
 from labkit.results.phrases import capitalized
 from labkit.results.run_facts.run_history import RunHistory
 
+TITLE_OF_SEVERAL = "Tasks on each worker over time"
 MAX_TASKS = 12  # task numbers in a sentence
 
 

@@ -133,7 +133,7 @@ def _draw(comparison: Comparison, target: Target) -> Surface:
         chart.footnote(scale.note)
         chart.footnote(label_warning(comparison.results))
     else:
-        title = waits_text.title_of(comparison, by_group[0], groups[0])
+        title = waits_text.title_of(comparison, by_group[0][0], groups[0])
         sentences = [
             text for pair in zip(by_group, groups, strict=True) for text in waits_text.description(*pair)
         ]

@@ -4,18 +4,15 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from labkit.base.words import called, duration, listed, natural, plural, some
-from labkit.charts.drawing.chart_input import value_range
+from labkit.base.words import called, duration, natural, plural, some
 from labkit.charts.drawing.comparison_frame import missing_label
 from labkit.ledger import Kind
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import capitalized, one_line, quoted
 from labkit.results.ranking.focus import Group, key_of
-from labkit.results.ranking.measures import MIN_TASKS_FOR_P95, Measure, task_measure
+from labkit.results.ranking.measures import MIN_TASKS_FOR_P95
 from labkit.results.run_facts.facts import RunFacts
-from labkit.results.verdict_wording.chance import clear_lead, is_random
 
-MAX_NAMES_LENGTH = 56  # characters of a list of strategies in a title
 MAX_CUSTOMERS_NAMED = 3
 
 
@@ -109,54 +106,18 @@ def heading_of(group: Group | None, is_short: bool) -> str:
     return f"{heading} ({', '.join(names)})"
 
 
-def title_of(comparison: Comparison, lines: Sequence[WaitLine], group: Group | None) -> str:
-    """Return the finding of the first panel. Only a strategy that finished every task gets credit for its waits."""
-    if stalled := [line for line in lines if line.never_started]:
-        return _stalled_title(stalled, len(comparison), group)
-    lines = [line for line in lines if line.total]
-    results = [line.result for line in lines]
-    if not results:
-        return f"{capitalized(tasks_of(group))} are missing from these runs"
-    is_few = all(line.total < MIN_TASKS_FOR_P95 for line in lines)
-    nearly_all = f"{'All' if is_few else '95% of'} {tasks_of(group)} started"
-    p95 = task_measure("p95", "wait", group)
-    slowest = max(results, key=p95.value)
-    bound = f"{nearly_all} {_within(p95, slowest)}"
-    if len(comparison) == 1:
-        return bound
-    doubt = comparison.verdict.doubt
-    if not comparison.verdict.unfair and not (doubt and doubt.reason in ("chance", "outage")):
-        half = f"Half of {tasks_of(group) if group else 'the tasks'} started"
-        for opening, measure in ((nearly_all, p95), (half, task_measure("median", "wait", group))):
-            if contrast := _contrast(results, measure, len(comparison)):
-                return f"{opening} {contrast}"
-        if any(p95.beats(result, slowest) for result in results if result.complete):
-            return f"{bound}, and the gaps between strategies may be chance"
-    return f"{bound} with {strategies_text(results, len(comparison))}"
-
-
-def strategies_text(results: Sequence[Result], compared: int) -> str:
-    """Return some of the ``compared`` strategies for a title: all by name, unless that gets too long."""
-    if len(results) == compared > 1:
-        return "both strategies" if compared == 2 else f"all {compared} strategies"
-    names = listed([quoted(result.name) for result in results])
-    if len(results) == 1 or len(names) <= MAX_NAMES_LENGTH:
-        return names
-    shortest = min((quoted(result.name) for result in results), key=len)
-    others = "one other strategy" if len(results) == 2 else f"{len(results) - 1} other strategies"
-    return f"{shortest} and {others}"
-
-
-def where_missing(counts: Sequence[tuple[Result, int]], compared: int) -> str:
-    """Return the end of a title that gave the highest of these counts: " with “a”, and 5 with “b”"."""
-    if compared == 1:
-        return ""
-    most = max(count for _, count in counts)
-    text = f" with {strategies_text([result for result, count in counts if count == most], compared)}"
-    if fewer := [(result, count) for result, count in counts if count < most]:
-        amount = value_range([count for _, count in fewer])
-        text += f", and {amount} with {strategies_text([result for result, _ in fewer], compared)}"
-    return text
+def title_of(comparison: Comparison, line: WaitLine, group: Group | None) -> str:
+    """Return what is plotted, or the finding of the first panel's ``line`` if there is only one run."""
+    if len(comparison) > 1:
+        return "How long tasks waited to start"
+    tasks = tasks_of(group)
+    if line.never_started:
+        amount = f"{line.never_started:,} of the {tasks.removeprefix('the ')}"
+        return f"{amount if group else plural(line.never_started, 'task')} {_never_started([line.result])}"
+    if not line.total:
+        return f"{capitalized(tasks)} are missing from this run"
+    limit = "immediately" if line.p95_text == duration(0) else f"within {line.p95_text}"
+    return f"{'All' if line.total < MIN_TASKS_FOR_P95 else '95% of'} {tasks} started {limit}"
 
 
 def description(lines: Sequence[WaitLine], group: Group | None) -> Iterator[str]:
@@ -172,38 +133,6 @@ def description(lines: Sequence[WaitLine], group: Group | None) -> Iterator[str]
             numbers = f"none of {tasks_of(group) if group else 'the tasks'} started"
         warning = f" ({line.warning})" if line.warning else ""
         yield f"With {quoted(line.result.name)}, {numbers}{warning}."
-
-
-def _within(measure: Measure, result: Result) -> str:
-    time = measure.text(result)
-    return "immediately" if time == duration(0) else f"within {time}"
-
-
-def _contrast(results: Sequence[Result], measure: Measure, compared: int) -> str:
-    """Return the shortest waits and the longest, or "" unless they differ by more than noise and chance."""
-
-    def is_ahead(result: Result, other: Result) -> bool:
-        if is_random([result, other]):
-            return clear_lead(result, other, [measure]) is not None
-        return measure.beats(result, other)
-
-    complete = [result for result in results if result.complete]
-    slowest = max(results, key=measure.value)
-    fastest = min(complete, key=measure.value, default=slowest)
-    if not is_ahead(fastest, slowest):
-        return ""
-    leaders = [result for result in complete if not is_ahead(fastest, result)]
-    limit = _within(measure, max(leaders, key=measure.value))
-    rival = f"{measure.text(slowest)} with {quoted(slowest.name)}"
-    link = "but took up to" if limit == "immediately" else "versus"
-    return f"{limit} with {strategies_text(leaders, compared)}, {link} {rival}"
-
-
-def _stalled_title(stalled: Sequence[WaitLine], compared: int, group: Group | None) -> str:
-    counts = [(line.result, line.never_started) for line in stalled]
-    most = max(count for _, count in counts)
-    amount = f"{most:,} of the {tasks_of(group).removeprefix('the ')}" if group else plural(most, "task")
-    return f"{amount} {_never_started([line.result for line in stalled])}{where_missing(counts, compared)}"
 
 
 def _never_started(results: Sequence[Result]) -> str:

@@ -1,7 +1,5 @@
 """The backlog of several runs is one overlay of unfinished tasks."""
 
-import re
-
 import numpy as np
 import pytest
 from matplotlib.figure import Figure
@@ -14,15 +12,10 @@ from support.results.simulated_runs import simulated, workload
 from labkit import charts, tasks
 from labkit.compare import simulate, study
 from labkit.ledger import Ledger
-from labkit.results.comparisons.comparison import Comparison
 
 
 def lines(panel):
     return dict(zip(*reversed(panel.get_legend_handles_labels()), strict=True))
-
-
-def named(chart):
-    return re.findall("“(.*?)”", chart.title)
 
 
 def unfinished(frame, times):
@@ -56,37 +49,12 @@ def test_lost_and_stranded_tasks_stay_until_the_end_and_the_crash_is_marked_once
     (panel,) = chart.axes
     ends = [line.get_xydata()[-1].tolist() for line in lines(panel).values()]
     assert ends == [[panel.get_xlim()[1], 10], [6, 0], [panel.get_xlim()[1], 5]]
-    assert named(chart) == ["auto-ack", "queue per worker"]
     assert [list(line.get_xdata()) for line in panel.lines].count([1.0, 1.0]) == 1
 
 
 def test_an_outage_is_shaded():
     (panel,) = charts.backlog([tapped_runs.outage(), tapped_runs.killed()]).axes
     assert len(panel.patches) == 1
-
-
-@pytest.mark.parametrize(
-    ("delay", "workers", "expected", "numbers"),
-    [
-        (0.5, 4, ["few", "many"], ["21", "2"]),
-        (0, 4, ["many", "few"], ["10", "40"]),
-        (0, 1, [], ["40"]),
-    ],
-    ids=["peak", "duration", "alike"],
-)
-def test_the_title_contrasts_what_differs(delay, workers, expected, numbers):
-    jobs = workload(1.0, *[{"cost": 1.0, "delay": delay}] * 39)
-    chart = charts.backlog(Comparison((simulated("few", jobs, 1), simulated("many", jobs, workers))))
-    assert named(chart) == expected
-    assert re.findall(r"\d+", chart.title) == numbers
-
-
-def test_bursts_are_compared_by_their_average_backlog():
-    jobs = workload(*[1.0] * 40, {"cost": 1.0, "delay": 160}, *[1.0] * 39)
-    chart = charts.backlog(Comparison((simulated("few", jobs, 1), simulated("many", jobs, 4))))
-    assert named(chart) == ["few", "many"]
-    assert re.findall(r"\d+", chart.title) == ["8", "3"]  # 1,640 task-seconds in 200 s, and 440 in 170 s
-    assert not [line for line in chart.axes[0].lines if line.get_marker() == "o"], "a dot would mark a peak"
 
 
 def test_a_long_run_is_averaged_without_changing_its_area():
@@ -129,12 +97,3 @@ def test_the_chart_of_a_study_keeps_a_warning_but_not_its_advice():
     caption = " ".join(reversed([text.get_text() for text in curves.chart().texts]))
     assert warning in caption
     assert advice not in caption
-
-
-@pytest.mark.parametrize(("is_random", "expected"), [(False, ["fast", "slow"]), (True, [])])
-def test_a_lead_that_may_be_chance_stays_out_of_the_title(is_random, expected):
-    jobs = workload(*[1.0] * 40)
-    about = {"random_workload": is_random}
-    slow = simulated("slow", jobs, 2, speeds=[1, 1], about=about)
-    fast = simulated("fast", jobs, 2, speeds=[1.1, 1.1], about=about)
-    assert named(charts.backlog(Comparison((slow, fast)))) == expected

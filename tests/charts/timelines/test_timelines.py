@@ -15,11 +15,9 @@ from labkit import charts, tasks
 from labkit.charts.drawing import colours
 from labkit.charts.drawing.comparison_frame import as_comparison
 from labkit.charts.drawing.strategy_lines import run_colors
-from labkit.charts.timelines.timeline_findings import idle_share
 from labkit.charts.timelines.timeline_ink import DIVIDER
 from labkit.compare import simulate
 from labkit.ledger import Kind, Ledger
-from labkit.results.run_facts.run_history import history_of
 
 FINISHED = (colours.DONE, colours.REDELIVERED, *colours.SERIES)
 MIN_ROW_PIXELS = 3
@@ -137,48 +135,12 @@ def test_the_reason_for_a_closure_covers_no_bar_number_or_crash(closed_at):
     assert not any(map(reason.overlaps, covered))
 
 
-def test_the_title_says_for_how_long_one_worker_kept_the_others_waiting():
-    workload = [tasks.timed(seconds) for seconds in [4, 1] * 4]
-    comparison = simulate(["round-robin", "prefetch"], workload, 2, seconds_per_dot=1.0)
-    expected = [16, 12, comparison[1].makespan]
-    assert numbers_in(charts.timeline(comparison).title) == pytest.approx(expected, abs=0.1)
-
-
-def test_the_title_counts_the_tasks_that_a_crash_cost():
-    assert numbers_in(charts.timeline(simulated_runs.crash()).title.partition(",")[2]) == [10, 5]
-
-
-@pytest.mark.parametrize("seed", range(4))
-def test_the_idle_share_is_the_gray_part_of_the_picture(seed):
-    comparison = generated(seed, 1, 5)
-    (panel,) = charts.timeline(comparison).axes
-    busy = np.diff(boxes(panel, [*FINISHED, colours.TROUBLE])[:, :2]).sum()
-    running = np.diff(boxes(panel, [colours.PALE])[:, :2]).sum()
-    assert idle_share(history_of(comparison[0].facts)) == pytest.approx(1 - busy / running, abs=0.01)
-
-
 def test_a_crash_at_the_end_of_a_band_stays_clear_of_its_label():
     chart = charts.timeline(as_comparison([tapped_runs.handed_over(), tapped_runs.killed()]))
     assert text_problems(chart) == []
     crosses = [line.get_window_extent() for line in chart.axes[0].lines if line.get_marker() == "X"]
     assert len(crosses) == 2
     assert not any(cross.overlaps(text.get_window_extent()) for cross in crosses for text in written(chart))
-
-
-def test_a_title_does_not_take_the_end_of_arrivals_for_good_service():
-    def urgent_first(task):
-        return task.task_class == "short"
-
-    long_tasks = [{"cost": 2.0, "task_class": "long"}] * 6
-    jobs = simulated_runs.workload(*long_tasks, *[{"cost": 0.05, "task_class": "short", "delay": 0.2}] * 40)
-    results = (
-        simulated_runs.simulated("in order", jobs, 2),
-        simulated_runs.simulated("urgent first", jobs, 2, prefer=urgent_first),
-        simulated_runs.simulated("slow", jobs, 2, speeds=[0.5, 0.5]),
-    )
-    title = charts.timeline(as_comparison(results)).title
-    assert "short tasks" not in title
-    assert set(re.findall("“(.*?)”", title)) == {"in order", "urgent first", "slow"}, "a tie names both"
 
 
 def test_each_band_counts_its_tasks_that_were_out_of_order():

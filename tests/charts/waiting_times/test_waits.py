@@ -1,7 +1,4 @@
-"""The waits chart draws the recorded waits, and credits only real differences."""
-
-import re
-from dataclasses import replace
+"""The waits chart draws the recorded waits or times to finish."""
 
 import numpy as np
 import pytest
@@ -23,10 +20,6 @@ def lines(panel):
 
 def p95_dots(panel):
     return [line.get_xydata()[0] for line in panel.lines if line.get_marker() == "o"]
-
-
-def named(chart):
-    return re.findall("“(.*?)”", chart.title)
 
 
 @pytest.mark.parametrize(("seed", "size"), list(enumerate(SIZES)))
@@ -78,8 +71,7 @@ def test_tasks_that_never_started_are_above_all_waits():
     tails = [line.get_xydata() for line in panel.lines if np.nanmax(line.get_ydata()) > longest]
     starts = [tail[0, 0] for tail in tails if len(tail) == 3]
     assert starts == pytest.approx([100 * 14 / 24, 100 * 19 / 24])
-    assert re.findall(r"\d+", chart.title) == ["10", "5"]
-    assert named(chart) == ["auto-ack", "queue per worker"]
+    assert {"10 never started", "5 never started"} <= set(words(chart))
 
 
 def test_a_run_in_which_nothing_started_is_drawn():
@@ -88,30 +80,7 @@ def test_a_run_in_which_nothing_started_is_drawn():
     stuck = simulated_runs.scripted("a", jobs, [], modes={"w": "manual"})
     chart = charts.waits(Comparison((stuck, done)))
     assert len(p95_dots(chart.axes[0])) == 1
-    assert named(chart) == ["a"]
     assert text_problems(chart) == []
-
-
-@pytest.mark.parametrize(
-    ("speed", "about", "expected"),
-    [
-        (2, {}, ["fast", "slow"]),
-        (1.05, {}, []),
-        (1.3, {}, ["fast", "slow"]),
-        (1.3, {"random_workload": True}, []),
-    ],
-)
-def test_the_title_credits_neither_noise_nor_chance(speed, about, expected):
-    jobs = workload(*[1.0] * 40)
-    slow = simulated("slow", jobs, 2, speeds=[1, 1], about=about)
-    fast = simulated("fast", jobs, 2, speeds=[speed] * 2, about=about)
-    assert named(charts.waits(Comparison((slow, fast)))) == expected
-
-
-def test_a_strategy_that_is_missing_a_task_gets_no_credit():
-    jobs = workload(*[1.0] * 40)
-    fast = replace(simulated("fast", jobs, 2, speeds=[2, 2]), done=39, lost=1)
-    assert named(charts.waits(Comparison((simulated("slow", jobs, 2), fast)))) == []
 
 
 def test_unknown_waits_get_a_note_instead_of_a_line():
