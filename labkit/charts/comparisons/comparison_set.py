@@ -16,7 +16,8 @@ def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str,
     """Return the five charts of a comparison as functions, so that you draw only the ones you need.
 
     "Verdict" shows the deciding measures with a star for each winner, and "Timeline" shows every task and fault.
-    "Tasks per worker" shows how many tasks each worker finished, and "Waits" how long tasks waited to be started.
+    "Tasks per worker" shows how many tasks each worker finished, and "Waits" how long tasks waited to be started, or
+    how long they took to finish if that counts in the verdict or there is a deadline.
     "Worker load" comes from the management API, which lags, so it needs a run of at least five seconds. For a shorter
     run, or with ``loads=False``, it shows the deliveries to each worker instead.
 
@@ -34,12 +35,15 @@ def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str,
         UsageError: If ``results`` is anything else.
     """
     compared = as_comparison(results)
+    to_finish = compared.deadline is not None or any(
+        measure.quantity == "finish" for measure in compared.verdict.measures
+    )
     drawings: dict[str, Callable[[], Chart]] = {
         "Verdict": partial(comparison, compared, compact=compact),
         "Timeline": partial(comparison_timeline, compared, compact=compact),
         "Worker load": partial(loads, compared, compact=compact),
         "Tasks per worker": partial(comparison_totals, compared, compact=compact),
-        "Waits": partial(waits, compared, compact=compact),
+        "Waits": partial(waits, compared, to_finish=to_finish, compact=compact),
     }
     if compared.simulated:
         del drawings["Worker load"]

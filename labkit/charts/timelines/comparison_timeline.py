@@ -7,9 +7,9 @@ from functools import partial
 from typing import NamedTuple
 
 from matplotlib.artist import Artist
-from matplotlib.collections import LineCollection
 from matplotlib.lines import Line2D
-from matplotlib.transforms import ScaledTranslation
+from matplotlib.patches import Patch, Rectangle
+from matplotlib.text import Text
 
 from labkit.base.words import listed
 from labkit.charts.drawing.caller_axes import CallerAxes
@@ -28,7 +28,7 @@ from labkit.charts.drawing.comparison_frame import (
     row_names,
     time_scale,
 )
-from labkit.charts.drawing.strategy_lines import run_colors
+from labkit.charts.drawing.cut_axis import axis_limit, mark_cut
 from labkit.charts.drawing.target import Surface, Target, render
 from labkit.charts.drawing.text_metrics import names_in, shorten, width_of
 from labkit.charts.timelines import timeline_key, timeline_text
@@ -37,7 +37,14 @@ from labkit.charts.timelines.timeline_ink import density_note, is_dense
 from labkit.charts.timelines.timeline_labels import GROUND, TimelineLabels
 from labkit.charts.timelines.timeline_layout import Edges, even_rows, lane_counts
 from labkit.charts.timelines.timeline_rows import TimelineRows
-from labkit.charts.timelines.timeline_styles import FAULT_LINE, STYLES, StyledSpans, styled_spans
+from labkit.charts.timelines.timeline_styles import (
+    FAILING,
+    FAILING_LABEL,
+    FAULT_LINE,
+    STYLES,
+    StyledSpans,
+    styled_spans,
+)
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import SIMULATED, one_line, quoted
 from labkit.results.ranking.focus import class_name
@@ -56,11 +63,8 @@ MAX_ROOMY_ROWS = 8  # so few have room for their names
 MAX_NAMED_ROWS = 32  # up to which a chart grows to name the workers, if their speeds differ
 ROW_GAP_SHARE = 0.12
 LATE_SHARE = 0.8  # of a run; the mark of a later crash can reach beyond the end of a short band
-STRIPE_WIDTH = 3.0  # points
-STRIPE_LABEL = "_strategy"
 
 # All in inches
-STRIPE_OFFSET = 0.05
 ROW_HEIGHT = 0.42
 SLOT_HEIGHT = 0.3
 THIN_ROW = 10 / DPI  # rows only get thinner than this once they take more than ALL_ROWS together
@@ -71,6 +75,7 @@ BAND_GAP = 0.12
 COMPACT_BAND_GAP = 0.06
 WORKER_NAME_WIDTH = 1.0
 CROSS_ROOM = 0.32
+ARROW_ROOM = 0.18
 KEY_LABEL_WIDTH = 2.4
 MAX_FAULT_LABEL = 5.0
 
@@ -114,24 +119,40 @@ class _Band(NamedTuple):
     @property
     def line_faults(self) -> list[FaultRecord]:
         """The faults that get a dashed line, because they have no mark of their own."""
-        return [fault for fault in self.result.facts.faults if fault.kind not in ("crash", "outage")]
+        faults = self.result.facts.faults
+        return [fault for fault in faults if fault.kind not in ("crash", "outage") and not fault.seconds]
 
     @property
-    def label_gap(self) -> float:
-        """The inches before the end label, which leave room for the mark of a crash at the very end."""
+    def failing_periods(self) -> list[FaultRecord]:
+        """The faults that made every attempt fail for a while."""
+        return [fault for fault in self.result.facts.faults if fault.seconds]
+
+    @property
+    def has_ended(self) -> bool:
+        """True if every task was either finished or dead-lettered."""
+        return self.result.complete or self.result.missing == self.result.facts.counts.dead_lettered
+
+    def label_gap(self, end: float) -> float:
+        """Return the inches before the end label, which leave room for a cut at ``end``, or for a late crash."""
         history = self.history
+        if history.end > end:
+            return ARROW_ROOM
         ends_in_crash = any(
             at >= LATE_SHARE * history.end for _, at in history.crashes + history.scaler_kills
         )
         return CROSS_ROOM if ends_in_crash else LABEL_GAP
 
-    @property
-    def end_label(self) -> str:
-        """Its total time and, if that's the goal, how many tasks were out of order. Or else how many are missing."""
-        if not self.result.complete:
-            return missing_label(self.result)
-        time = self.result.facts.time_text(self.result.makespan)
-        return f"{time}, {self.result.out_of_order:,} out of order" if self.counts_order else time
+    def end_label(self, band_height: float) -> str:
+        """Return its total time and what went wrong, or only how many tasks are missing if it never ended."""
+        result = self.result
+        if not self.has_ended:
+            return missing_label(result)
+        parts = [result.facts.time_text(result.makespan)]
+        if self.counts_order:
+            parts[0] += f", {result.out_of_order:,} out of order"
+        if not result.complete:
+            parts.append(f"{result.missing:,} dead-lettered")
+        return ("\n" if band_height >= TWO_LINES else ", ").join(parts)
 
 
 def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
@@ -149,9 +170,10 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
     palette = _palette(comparison)
     bands = []
     for number, (result, history) in enumerate(zip(comparison, histories, strict=True)):
-        bars = styled_spans(history, _task_styles(comparison, result, palette))
+        bars = styled_spans(history, _task_styles(comparison, result, palette), with_retries=True)
         bands.append(_Band(number, result, history, bars, comparison.focus == "order"))
-    end = max(0.001, *(history.end for history in histories))
+    ends = [history.end for history in histories]
+    end = max(0.001, max(ends) if target.axes else axis_limit(ends))
     dense = is_dense(histories, end)
     gap = COMPACT_BAND_GAP if target.compact else BAND_GAP
     height, min_height = _band_heights(bands, gap, target)
@@ -165,8 +187,6 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
     panels = _add_panels(chart, comparison, min_height, target)
     chart.arrange(height * len(bands), min_height * len(bands))
     _draw(panels, bands, end, gap, dense)
-    if len(panels) == 1:
-        _mark_strategies(panels[0], comparison)
     for panel in panels:
         left, right = panel.get_xlim()
         time_scale(comparison).set_ticks(panel, end, width=panel.inches[0] * end / (right - left))
@@ -220,16 +240,6 @@ def _add_panels(chart: Surface, comparison: Comparison, band_height: float, targ
         else:
             panel.tick_params(axis="x", pad=4)
     return panels
-
-
-def _mark_strategies(panel: Panel, comparison: Comparison) -> None:
-    """Draw a stripe in each strategy's color between its name and its band."""
-    stripes = [[(0, number - 0.4), (0, number + 0.4)] for number in range(len(comparison))]
-    shift = ScaledTranslation(-STRIPE_OFFSET * panel.look.zoom, 0, panel.figure.dpi_scale_trans)
-    colors = run_colors([result.run for result in comparison])
-    lines = LineCollection(stripes, colors=colors, linewidth=STRIPE_WIDTH, clip_on=False, label=STRIPE_LABEL)
-    lines.set(transform=panel.get_yaxis_transform() + shift, in_layout=False)
-    panel.add_collection(lines, autolim=False)
 
 
 def _row_count(bands: Sequence[_Band]) -> int:
@@ -308,6 +318,8 @@ def _key(
         if len(events) > 1 and width_of(label) > MAX_FAULT_LABEL:
             label = f"{len(events)} faults"
         entries.append(Line2D([], [], label=shorten(label, MAX_FAULT_LABEL), **FAULT_LINE))
+    if any(band.failing_periods for band in bands):
+        entries.append(Patch(label=FAILING_LABEL, **FAILING))
     return entries + timeline_key.unlabeled_entries(histories) + timeline_key.outage_entries(histories)
 
 
@@ -331,7 +343,7 @@ def _reading_note(bands: Sequence[_Band], end: float, dense: bool, band_height: 
 
 
 def _draw(panels: list[Panel], bands: Sequence[_Band], end: float, gap: float, dense: bool) -> None:
-    """Draw the bands, ``gap`` inches apart. The longest one ends at ``end``, in real seconds."""
+    """Draw the bands, ``gap`` inches apart. Any that is longer than ``end``, in real seconds, is cut there."""
     width = min(panel.inches[0] for panel in panels)
     band_height = min(panel.inches[1] for panel in panels) * len(panels) / len(bands)
     row_height, row_gap = _row_size((band_height - min(gap, band_height / 4)) / _row_count(bands), panels[0])
@@ -339,11 +351,11 @@ def _draw(panels: list[Panel], bands: Sequence[_Band], end: float, gap: float, d
     has_names = row_height >= TEXT_LINE and width >= 3 * name_width
     left = name_width + 2 * LABEL_GAP if has_names else 0.0
     # The longest band and its label fill the width; a shorter one may have a longer label.
-    per_inch = max(
-        max(band.history.end, 0.001)
-        / max(width - left - band.label_gap - width_of(band.end_label, bold=True), width / 4)
-        for band in bands
-    )
+    per_inch = 0.0
+    for band in bands:
+        label_width = max(width_of(line, bold=True) for line in band.end_label(band_height).splitlines())
+        room = max(width - left - band.label_gap(end) - label_width, width / 4)
+        per_inch = max(per_inch, min(max(band.history.end, 0.001), end) / room)
     for band in bands:
         panel = panels[band.number % len(panels)]
         panel.set_xlim(-left * per_inch, (width - left) * per_inch)
@@ -351,12 +363,15 @@ def _draw(panels: list[Panel], bands: Sequence[_Band], end: float, gap: float, d
         rows = even_rows(
             band.history, band.workers, band.number - half, row_height / band_height, row_gap / band_height
         )
+        earlier = set(panel.get_children())
         timeline = TimelineRows(panel, band.history, rows, end)
         timeline.draw(band.bars, band.extent, with_stints=True, is_dense=dense)
-        _draw_fault_lines(timeline, band)
+        _draw_faults(timeline, band)
         if band.result.total <= MAX_NUMBERED:
             TimelineLabels(timeline).write_numbers()
-        _draw_end(panel, band, half)
+        if band.history.end > end:
+            _cut(panel, band, set(panel.get_children()) - earlier, end)
+        _draw_end(panel, band, half, end, band.end_label(band_height))
         if has_names:
             for row, label in zip(rows.values(), band.worker_labels, strict=True):
                 panel.write(0, row.middle, label, right=-LABEL_GAP, ha="right", color=GREY)
@@ -371,7 +386,7 @@ def _row_size(room: float, panel: Panel) -> tuple[float, float]:
     return pixels * pixel, math.floor(ROW_GAP_SHARE * pixels + 0.5) * pixel
 
 
-def _draw_fault_lines(timeline: TimelineRows, band: _Band) -> None:
+def _draw_faults(timeline: TimelineRows, band: _Band) -> None:
     facts = band.result.facts
     # A fault's time counts from the first task.
     first_task = (facts.first_task or 0.0) - facts.start
@@ -379,14 +394,36 @@ def _draw_fault_lines(timeline: TimelineRows, band: _Band) -> None:
         time = max(0.0, first_task + fault.after)
         if time <= band.history.end:
             timeline.draw_fault_line(time, band.extent)
+    for fault in band.failing_periods:
+        start = max(0.0, first_task + fault.after)
+        stop = min(first_task + fault.after + fault.seconds, band.history.end)
+        if start < stop:
+            timeline.draw_failing_period(start, stop, band.extent)
 
 
-def _draw_end(panel: Panel, band: _Band, half_height: float) -> None:
-    """Write the total time. An incomplete run has none: its band goes on to the edge, and says what is missing."""
-    end = band.history.end
-    if band.result.complete:
-        panel.write(end, band.number, band.end_label, band.label_gap, weight="bold")
+def _cut(panel: Panel, band: _Band, artists: set[Artist], end: float) -> None:
+    """Hide what the band's artists show after ``end``, and mark that the band goes on."""
+    shown = Rectangle((-end, 0), 2 * end, 1, transform=panel.get_xaxis_transform())
+    edge = panel.transData.transform((end, 0))[0]
+    for artist in artists:
+        if isinstance(artist, Text) and artist.get_window_extent().x1 > edge:
+            artist.remove()
+        else:
+            artist.set(clip_path=shown, clip_on=True)
+    mark_cut(panel, end, band.number, thickness=0.9)
+
+
+def _draw_end(panel: Panel, band: _Band, half_height: float, end: float, label: str) -> None:
+    """Write the band's end label. If its run never ended, the band goes on to the edge."""
+    x = min(band.history.end, end)
+    gap = band.label_gap(end)
+    if band.has_ended:
+        lines = label.splitlines()
+        for number, line in enumerate(lines):
+            up = ((len(lines) - 1) / 2 - number) * TEXT_LINE
+            style = {"color": ALARM} if number else {"weight": "bold"}
+            panel.write(x, band.number, line, gap, up, **style)
         return
     look = {**NEVER_FINISHED.patch_style(), "linewidth": 0}
-    panel.barh(band.number, panel.get_xlim()[1] - end, 2 * half_height, left=end, zorder=0, **look)
-    panel.write(end, band.number, band.end_label, band.label_gap, weight="bold", color=ALARM, bbox=GROUND)
+    panel.barh(band.number, panel.get_xlim()[1] - x, 2 * half_height, left=x, zorder=0, **look)
+    panel.write(x, band.number, label, gap, weight="bold", color=ALARM, bbox=GROUND)

@@ -16,14 +16,22 @@ from labkit.charts.drawing.colours import ALARM, PALE, PAPER
 from labkit.charts.timelines.team_marks import draw_stints
 from labkit.charts.timelines.timeline_ink import Bars, draw_bars, draw_dividers, pool_thin_bars, widened
 from labkit.charts.timelines.timeline_layout import LOWEST_ROW, MAX_EMPTY_SLOTS, Edges, WorkerRow
-from labkit.charts.timelines.timeline_styles import CROSS, FAULT_LINE, PAUSED, STYLES, StyledSpans, waited
+from labkit.charts.timelines.timeline_styles import (
+    CROSS,
+    FAILING,
+    FAULT_LINE,
+    PAUSED,
+    STYLES,
+    StyledSpans,
+    waited,
+)
 from labkit.ledger import Span
 from labkit.results.one_run.task_popups import Spot
 from labkit.results.run_facts.run_history import RunHistory
 
 HATCHED_SHARE = 0.3  # of a bar's height
 MAX_CLICKABLE = 1000  # bars
-FAILURES = (STYLES["failed"], STYLES["rejected"], STYLES["delayed"])
+FAILURES = (STYLES["failed"], STYLES["rejected"], STYLES["delayed"], STYLES["dead-lettered"])
 
 # In inches
 MARK_WIDTH = 0.05  # of a task that was handed over
@@ -123,6 +131,11 @@ class TimelineRows:
         self.panel.plot([time] * 2, extent, zorder=3.5, **FAULT_LINE)
         for name in self.rows:
             self._reserve(name, time, MARK_WIDTH)
+
+    def draw_failing_period(self, start: float, stop: float, extent: Edges) -> None:
+        """Shade the period in which every attempt failed."""
+        top, bottom = extent
+        self.panel.add_patch(Rectangle((start, top), stop - start, bottom - top, zorder=0.7, **FAILING))
 
     def spots(self) -> dict[str, list[Spot]]:
         """Return by task where its bars can be clicked on; none if there are too many."""

@@ -21,17 +21,19 @@ from labkit.charts.drawing.colours import (
     TROUBLE,
     UNKNOWN,
 )
-from labkit.ledger import Kind, Span
+from labkit.ledger import Kind, Outcome, Span
 from labkit.results.run_facts.run_history import RunHistory
 
 STYLES = {
     "finished": Style("done", DONE),
     "acknowledged": Style("acknowledged", DONE),
     "redelivered": Style("redelivered", REDELIVERED, "//"),
+    "retried": Style("retried", REDELIVERED, "//"),
     "crashed": Style("interrupted", TROUBLE, "xx"),
     "failed": Style("failed", FAILED, ".."),
     "rejected": Style("rejected", FAILED, ".."),
     "delayed": Style("retry scheduled", FAILED, ".."),
+    "dead-lettered": Style("dead-lettered", INK),
     "running": Style("in progress", colours.UNACKNOWLEDGED),
     "unacknowledged": Style(
         "never acknowledged", colours.UNACKNOWLEDGED, "\\\\"
@@ -52,6 +54,9 @@ PAUSED: dict[str, Any] = {
     "hatch": "||",
     "linewidth": 0,
 }
+# The period of the fault "fail"
+FAILING: dict[str, Any] = {"facecolor": (FAILED, 0.2), "edgecolor": FAILED, "linewidth": 1}
+FAILING_LABEL = "every task fails"
 FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
 # The mark of a crash, or of a client that disconnected unexpectedly
 CROSS: dict[str, Any] = {
@@ -87,20 +92,45 @@ def waited(span: Span) -> bool:
     )
 
 
-def styled_spans(history: RunHistory, task_styles: Mapping[str, Style] | None = None) -> StyledSpans:
-    """Return the spans that get a bar, by style. ``task_styles`` says by task ID how a finished task looks instead."""
+def styled_spans(
+    history: RunHistory, task_styles: Mapping[str, Style] | None = None, *, with_retries: bool = False
+) -> StyledSpans:
+    """Return the spans that get a bar, by style.
+
+    Args:
+        history: The run.
+        task_styles: By task ID, how a finished task looks instead.
+        with_retries: If True, the last attempt at a task that failed shows whether it succeeded or was dead-lettered.
+    """
+    last_attempts = _last_attempts(history) if with_retries else {}
     unacknowledged = _unacknowledged(history)
     bars: dict[str | Style, list[Span]] = {}
     for span in history.spans:
         if span.lane is None:
             continue
-        style: str | Style = style_of(span)
+        style: str | Style = last_attempts.get(id(span)) or style_of(span)
         if id(span) in unacknowledged:
             style = "unacknowledged"
         elif task_styles and span.how in ("finished", "acknowledged"):
             style = task_styles.get(span.task_id, style)
         bars.setdefault(style, []).append(span)
     return {STYLES[style] if isinstance(style, str) else style: spans for style, spans in bars.items()}
+
+
+def _last_attempts(history: RunHistory) -> dict[int, str]:
+    """Return "retried" or "dead-lettered" for the last attempt at each task that failed, by the span's identity."""
+    failed = {span.task_id for span in history.spans if span.how in ("failed", "rejected", "delayed")}
+    if not failed:
+        return {}
+    dead_lettered = set(history.ledger.task_ids(Outcome.DEAD_LETTERED))
+    last = {span.task_id: span for span in history.spans if span.task_id in failed}
+    styles = {}
+    for task_id, span in last.items():
+        if span.how in ("finished", "acknowledged"):
+            styles[id(span)] = "retried"
+        elif task_id in dead_lettered:
+            styles[id(span)] = "dead-lettered"
+    return styles
 
 
 def _unacknowledged(history: RunHistory) -> set[int]:

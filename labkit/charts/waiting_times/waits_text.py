@@ -1,6 +1,6 @@
-"""Collect the waits that ``waits`` draws, and put them into words."""
+"""Collect the waits or the times to finish that ``waits`` draws, and put them into words."""
 
-from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 import numpy as np
 
@@ -16,46 +16,113 @@ from labkit.results.run_facts.facts import RunFacts
 MAX_CUSTOMERS_NAMED = 3
 
 
+class Milestone(NamedTuple):
+    """The moment up to which tasks are timed, as a ``noun`` and a ``verb``, and the chart's words for that time."""
+
+    noun: str
+    verb: str
+    time: str
+    times: str
+    title: str
+    x_label: str
+    y_label: str
+
+
+START = Milestone(
+    noun="start",
+    verb="started",
+    time="wait",
+    times="waits",
+    title="How long tasks waited to start",
+    x_label="Tasks, from the shortest wait to the longest",
+    y_label="Wait from publishing to start",
+)
+FINISH = Milestone(
+    noun="finish",
+    verb="finished",
+    time="time to finish",
+    times="times to finish",
+    title="How long tasks took to finish",
+    x_label="Tasks, from the quickest to the slowest",
+    y_label="Time from publishing to finishing",
+)
+
+
 class WaitLine:
-    """The waits of one strategy, for a group of tasks or for all of them.
+    """One strategy's times from publishing to a milestone, for a group of tasks or for all of them.
 
     Attributes:
-        seconds: The wait of each task that was started, in real seconds and in ascending order.
-        summary: The percentiles of these waits, as in the comparison's table.
-        total: The number of tasks, including those that never started.
+        seconds: The time of each task that reached the milestone, in real seconds and in ascending order.
+        summary: The percentiles of these times, as in the comparison's table.
+        total: The number of tasks, including those that never reached the milestone.
     """
 
-    def __init__(self, result: Result, group: Group | None) -> None:
+    def __init__(self, result: Result, group: Group | None, milestone: Milestone) -> None:
         self.result = result
+        self.group = group
+        self.milestone = milestone
         times = result.facts.times
         task_ids = group.task_ids(result) if group else None
-        waited = times.waited
-        chosen = waited.values() if task_ids is None else map(waited.get, task_ids & waited.keys())
+        by_task = times.took if milestone is FINISH else times.waited
+        chosen = by_task.values() if task_ids is None else map(by_task.get, task_ids & by_task.keys())
         self.seconds = np.sort(np.fromiter(chosen, dtype=float))
-        self.summary = times.waits(task_ids)
+        self.summary = times.times_to_finish(task_ids) if milestone is FINISH else times.waits(task_ids)
         self.total = max(result.total if task_ids is None else len(task_ids), len(self.seconds))
 
     @property
-    def never_started(self) -> int:
-        """The number of tasks that no worker started."""
+    def never(self) -> int:
+        """The number of tasks that never reached the milestone."""
         return self.total - len(self.seconds)
-
-    @property
-    def has_p95(self) -> bool:
-        """True if at least 95% of the tasks started."""
-        return self.summary.count > 0 and self.never_started <= 0.05 * self.total
-
-    @property
-    def p95_text(self) -> str:
-        """The 95th percentile in the workload's own units, or a dash if no task started."""
-        return self.result.facts.time_text(self.summary.p95) if self.summary.count else "–"
 
     @property
     def warning(self) -> str:
         """What the line's label has to say about tasks that weren't done, or ""."""
-        if self.never_started:
-            return f"{self.never_started:,} {_never_started([self.result])}"
-        return "" if self.result.complete else missing_label(self.result)
+        if self.never:
+            return f"{self.never:,} {self._never_text}"
+        if self.result.complete or self.milestone is FINISH:
+            return ""
+        return missing_label(self.result)
+
+    def share_within(self, deadline: float) -> float:
+        """Return the share of all the line's tasks that took at most this many of the workload's own seconds."""
+        on_time = self.seconds * self.result.facts.conditions.speed_up <= deadline
+        return int(on_time.sum()) / max(self.total, 1)
+
+    def title(self) -> str:
+        """Return the title of a chart with no other run."""
+        tasks = tasks_of(self.group)
+        if self.never:
+            amount = f"{self.never:,} of the {tasks.removeprefix('the ')}"
+            return f"{amount if self.group else plural(self.never, 'task')} {self._never_text}"
+        if not self.total:
+            return f"{capitalized(tasks)} are missing from this run"
+        time = self.result.facts.time_text(self.summary.p95)
+        limit = "immediately" if time == duration(0) else f"within {time}"
+        return (
+            f"{'All' if self.total < MIN_TASKS_FOR_P95 else '95% of'} {tasks} {self.milestone.verb} {limit}"
+        )
+
+    def sentence(self, deadline: float | None) -> str:
+        """Return the line's numbers in words."""
+        time_text = self.result.facts.time_text
+        summary = self.summary
+        whose = f" for {self.group.name}" if self.group else ""
+        numbers = (
+            f"the median {self.milestone.time}{whose} was {time_text(summary.median)},"
+            f" the 95th percentile {time_text(summary.p95)}, and the longest {time_text(summary.longest)}"
+        )
+        if not summary.count:
+            numbers = f"none of {tasks_of(self.group) if self.group else 'the tasks'} {self.milestone.verb}"
+        elif deadline is not None:
+            numbers += f"; {self.share_within(deadline):.0%} were on time"
+        warning = f" ({self.warning})" if self.warning else ""
+        return f"With {quoted(self.result.name)}, {numbers}{warning}."
+
+    @property
+    def _never_text(self) -> str:
+        if has_unseen_tasks(self.result.facts):
+            return f"had no recorded {self.milestone.noun}"
+        return f"never {self.milestone.verb}"
 
 
 def has_publish_times(facts: RunFacts) -> bool:
@@ -68,20 +135,22 @@ def has_unseen_tasks(facts: RunFacts) -> bool:
     return bool(facts.counts.handed_over or facts.counts.done_elsewhere or facts.counts.unknown)
 
 
-def knows_waits(result: Result) -> bool:
-    """Return True if the record says when this run's tasks were published and when they were started."""
+def knows_times(result: Result, milestone: Milestone) -> bool:
+    """Return True if the record says when this run's tasks were published and when they reached the milestone."""
     facts = result.facts
-    return facts.waits_are_known and not facts.counts.handed_over and has_publish_times(facts)
+    if facts.counts.handed_over or not has_publish_times(facts):
+        return False
+    return milestone is FINISH or facts.waits_are_known
 
 
-def unknown_note(comparison: Comparison) -> str:
+def unknown_note(comparison: Comparison, milestone: Milestone) -> str:
     """Return which runs have no line, and why, or "" if all have one."""
-    unknown = [result for result in comparison if not knows_waits(result)]
+    unknown = [result for result in comparison if not knows_times(result, milestone)]
     if not unknown:
         return ""
     where = f" with {some([quoted(result.name) for result in unknown], 3)}" if len(comparison) > 1 else ""
-    step = "started" if any(has_publish_times(result.facts) for result in unknown) else "was published"
-    return f"The waits are unknown{where}, because the lab didn't see when each task {step}."
+    step = milestone.verb if any(has_publish_times(result.facts) for result in unknown) else "was published"
+    return f"The {milestone.times} are unknown{where}, because the lab didn't see when each task {step}."
 
 
 def tasks_of(group: Group | None) -> str:
@@ -93,48 +162,14 @@ def tasks_of(group: Group | None) -> str:
     return f"{group.name}' tasks" if group.name.endswith("s") else f"{group.name}'s tasks"
 
 
-def heading_of(group: Group | None, is_short: bool) -> str:
+def heading_of(group: Group | None, milestone: Milestone, is_short: bool) -> str:
     """Return what a panel's vertical axis shows."""
     if group is None:
-        return "Wait from publishing to start"
-    heading = f"Wait for {group.name}"
+        return milestone.y_label
+    heading = f"{capitalized(milestone.time)} for {group.name}"
     if is_short or group.label_of is not key_of:
         return heading
     if len(group.labels) > MAX_CUSTOMERS_NAMED:
         return f"{heading} ({len(group.labels):,} of them)"
     names = [called(one_line(key), 12) or "no key" for key in sorted(group.labels, key=natural)]
     return f"{heading} ({', '.join(names)})"
-
-
-def title_of(comparison: Comparison, line: WaitLine, group: Group | None) -> str:
-    """Return what is plotted, or the finding of the first panel's ``line`` if there is only one run."""
-    if len(comparison) > 1:
-        return "How long tasks waited to start"
-    tasks = tasks_of(group)
-    if line.never_started:
-        amount = f"{line.never_started:,} of the {tasks.removeprefix('the ')}"
-        return f"{amount if group else plural(line.never_started, 'task')} {_never_started([line.result])}"
-    if not line.total:
-        return f"{capitalized(tasks)} are missing from this run"
-    limit = "immediately" if line.p95_text == duration(0) else f"within {line.p95_text}"
-    return f"{'All' if line.total < MIN_TASKS_FOR_P95 else '95% of'} {tasks} started {limit}"
-
-
-def description(lines: Sequence[WaitLine], group: Group | None) -> Iterator[str]:
-    """Yield a sentence with the numbers of each line."""
-    for line in lines:
-        time_text = line.result.facts.time_text
-        waits = line.summary
-        numbers = (
-            f"the median wait{f' for {group.name}' if group else ''} was {time_text(waits.median)},"
-            f" the 95th percentile {line.p95_text}, and the longest {time_text(waits.longest)}"
-        )
-        if not waits.count:
-            numbers = f"none of {tasks_of(group) if group else 'the tasks'} started"
-        warning = f" ({line.warning})" if line.warning else ""
-        yield f"With {quoted(line.result.name)}, {numbers}{warning}."
-
-
-def _never_started(results: Sequence[Result]) -> str:
-    is_unsure = any(has_unseen_tasks(result.facts) for result in results)
-    return "had no recorded start" if is_unsure else "never started"
