@@ -13,7 +13,7 @@ from labkit.base.words import duration, some
 from labkit.charts.backlogs.backlog_lines import Backlog
 from labkit.charts.drawing.caller_axes import CallerAxes
 from labkit.charts.drawing.chart import BROKER_DOWN, LABEL_GAP, Panel
-from labkit.charts.drawing.colours import ALARM, GREY
+from labkit.charts.drawing.colours import ALARM, FAINT, GREY, SHADE
 from labkit.charts.drawing.comparison_frame import FROM_WORKERS, framed, time_scale
 from labkit.charts.drawing.cut_axis import axis_limit, mark_cut
 from labkit.charts.drawing.line_labels import (
@@ -28,7 +28,7 @@ from labkit.charts.drawing.strategy_lines import LineStyle, run_styles
 from labkit.charts.drawing.target import Surface, Target
 from labkit.charts.drawing.time_scale import SHORT_TIME_LABEL, TIME_LABEL
 from labkit.charts.timelines.timeline_labels import GROUND
-from labkit.charts.timelines.timeline_styles import FAILING, FAILING_LABEL
+from labkit.charts.timelines.timeline_styles import FAILING_LABEL
 from labkit.results.comparisons.comparison import Comparison
 from labkit.results.phrases import one_line, quoted
 from labkit.results.run_facts.fault_records import OUTAGE, FaultRecord
@@ -45,6 +45,8 @@ COLUMNS = 400  # a line with more steps keeps only its extremes in each
 MAX_THICKNESS = 0.1  # of the highest peak, by which a line may typically vary within a column
 INTERVALS = 80  # of a line that is averaged
 MAX_FAULTS_NAMED = 3
+# Faults are gray, because every color stands for a strategy.
+FAILING: dict[str, Any] = {"facecolor": FAINT, "edgecolor": SHADE, "linewidth": 1}
 FAULT_DASHES = (":", "--", "-.")
 
 
@@ -94,9 +96,9 @@ def draw_overlay(comparison: Comparison, target: Target) -> Surface:
         _draw_line(panel, backlog, style | {"label": name}, end, marker_places(number, len(styles)))
         warning = "sampled" if backlog.is_sampled and not is_sampled else backlog.warning
         # A backlog that was cleared has no end to point at, so the names are listed in the order of the lines.
-        height = min(top, backlog.left or backlog.task_seconds / max(end, backlog.end))
-        is_linked = bool(backlog.left) and backlog.end <= end
-        labels.append(LineLabel(name, style, height, warning=warning, is_linked=is_linked))
+        last = float(backlog.at(np.array([end]))[0]) if backlog.end > end else backlog.left
+        height = min(top, last or backlog.task_seconds / end)
+        labels.append(LineLabel(name, style, height, warning=warning, is_linked=bool(last)))
     key = _draw_faults(panel, comparison)
     if isinstance(chart, CallerAxes):
         names = [label.name + f" ({label.warning})" * bool(label.warning) for label in labels]
@@ -193,7 +195,7 @@ def _mark_cuts(panel: Panel, backlogs: Sequence[Backlog], styles: Sequence[LineS
             marks.append((end, min(top, backlog.counts[shown][-1]), f"until {backlog.end_text}", "x"))
         for x, y, text, axis in marks:
             mark_cut(panel, x, y, axis=axis, color=style["color"])
-            heights = sorted(np.arange(line, top, line / 2), key=lambda height: abs(height - y - line))
+            heights = sorted(np.arange(line, top, line / 2), key=lambda height: abs(height - y + line))
             free = [
                 height for height in heights if min(abs(height - other) for other in taken) >= 0.99 * line
             ]

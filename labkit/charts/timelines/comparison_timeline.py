@@ -48,6 +48,7 @@ from labkit.charts.timelines.timeline_styles import (
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import SIMULATED, one_line, quoted
 from labkit.results.ranking.focus import class_name
+from labkit.results.ranking.measures import TOTAL_TIME
 from labkit.results.run_facts.fault_records import FaultRecord
 from labkit.results.run_facts.run_history import RunHistory, history_of
 from labkit.results.verdict_wording.circumstances import label_warning
@@ -130,7 +131,7 @@ class _Band(NamedTuple):
     @property
     def has_ended(self) -> bool:
         """True if every task was either finished or dead-lettered."""
-        return self.result.complete or self.result.missing == self.result.facts.counts.dead_lettered
+        return self.result.complete or self.result.missing == self.result.dead_lettered
 
     def label_gap(self, end: float) -> float:
         """Return the inches before the end label, which leave room for a cut at ``end``, or for a late crash."""
@@ -145,13 +146,16 @@ class _Band(NamedTuple):
     def end_label(self, band_height: float) -> str:
         """Return its total time and what went wrong, or only how many tasks are missing if it never ended."""
         result = self.result
-        if not self.has_ended:
+        if not self.has_ended or not result.done:
             return missing_label(result)
-        parts = [result.facts.time_text(result.makespan)]
+        parts = [TOTAL_TIME.text(result)]
+        # Failed attempts can go on after the last task was finished, and then the band is longer than its time.
+        if not result.complete and not TOTAL_TIME.is_noise(result.makespan, self.history.end):
+            parts[0] = f"last done at {parts[0]}"
         if self.counts_order:
             parts[0] += f", {result.out_of_order:,} out of order"
         if not result.complete:
-            parts.append(f"{result.missing:,} dead-lettered")
+            parts.append(missing_label(result))
         return ("\n" if band_height >= TWO_LINES else ", ").join(parts)
 
 

@@ -35,6 +35,10 @@ HEIGHT = 3.4
 SPLIT_HEIGHT = 2.1
 MIN_HEIGHT = 2.6
 MIN_COMPACT_HEIGHT = 1.15
+MAX_COLUMN = 4.3  # up to which a panel grows to show long names in full
+
+# The same for all panels together, full-size and compact
+MAX_LABELS = {False: 6.0, True: 2.9}
 
 
 @overload
@@ -145,7 +149,7 @@ def _finish(
     """Label the lines and the percentiles of the lab's own chart, and lay it out."""
     height = HEIGHT if len(plots) == 1 else SPLIT_HEIGHT
     min_height = MIN_COMPACT_HEIGHT if chart.compact or is_sized else min(height, MIN_HEIGHT)
-    room = (HEIGHT / 2 / len(plots)) if chart.compact else height
+    room = height if is_sized else min(MAX_LABELS[chart.compact] / len(plots), MAX_COLUMN)
     columns = []
     for plot, own in zip(plots, labels, strict=True):
         heading = plot.statistic if plot.deadline is not None else f"{plot.statistic} (dot)"

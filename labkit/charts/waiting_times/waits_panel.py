@@ -1,6 +1,7 @@
 """Draw one panel of ``waits``: a line of percentiles for each strategy, and the dot that its label is about."""
 
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import Any
 
 import numpy as np
@@ -32,8 +33,9 @@ MILLISECONDS = TimeUnit("ms", 1, 0, (1, 2, 5, 10))
 
 # Shares of the panel's height
 LONGEST = 0.96
-NEVER = 0.95  # where the tasks are that never started or finished
-BELOW_NEVER = 0.76  # and the longest time, in such a panel
+NEVER = 0.92  # the middle of the strip for the tasks that never started or finished
+NEVER_STRIP = 0.14
+BELOW_NEVER = 0.76  # the longest time, in a panel with that strip
 
 
 class WaitsPanel:
@@ -65,7 +67,7 @@ class WaitsPanel:
         elif all(line.milestone is FINISH and line.total < MIN_TASKS_FOR_P95 for line in lines):
             self.statistic = "average"
         self.limit = self._find_limit()
-        self._never_height = 0.0
+        self._never_heights: dict[WaitLine, float] = {}
         self._cuts: list[tuple[float, WaitLine, LineStyle]] = []
 
     def draw(self, styles: Sequence[LineStyle], max_ticks: int) -> list[LineLabel]:
@@ -137,26 +139,32 @@ class WaitsPanel:
 
     def _scale_times(self, max_ticks: int) -> None:
         panel = self.panel
-        has_never = any(line.never for line in self.lines)
+        undone = sorted((line for line in self.lines if line.never), key=attrgetter("never"), reverse=True)
         scale = panel.yaxis.get_transform()
         bottom = 0.0
         if panel.get_yscale() == "log":
             seconds = self.factor * np.concatenate([line.seconds for line in self.lines])
             bottom = seconds[seconds > 0].min(initial=self.limit) / 2
         low, high = scale.transform(np.array([bottom, self.limit]))
-        span = (high - low) / (BELOW_NEVER if has_never else LONGEST)
-        top, self._never_height = scale.inverted().transform(np.array([low + span, low + NEVER * span]))
+        span = (high - low) / (BELOW_NEVER if undone else LONGEST)
+        # Each line gets its own height in the strip, because several often leave the same tasks undone.
+        levels = NEVER + NEVER_STRIP * (0.5 - (np.arange(len(undone)) + 0.5) / max(len(undone), 1))
+        top, never, *heights = scale.inverted().transform(low + span * np.array([1, NEVER, *levels]))
+        self._never_heights = dict(zip(undone, heights, strict=True))
         panel.set_ylim(bottom, top)
         if self.is_callers:
             ticks = {tick: f"{tick:,g}" for tick in panel.get_yticks()}
         else:
             ticks = _round_ticks(self.limit, max_ticks)
         ticks = {tick: text for tick, text in ticks.items() if bottom <= tick <= self.limit * 1.03}
-        if has_never:
-            ticks[self._never_height] = "never"
-        if has_never or not self.is_callers:
+        if undone:
+            ticks[never] = "never"
+        if undone or not self.is_callers:
             panel.set_yticks(list(ticks), ticks.values())
         panel.grid(axis="y", color=FAINT)
+        if undone:
+            strip = (0, NEVER - NEVER_STRIP / 2)
+            panel.add_patch(Rectangle(strip, 1, NEVER_STRIP, color=FAINT, transform=panel.transAxes))
 
     def _heights_at(self, line: WaitLine, places: Numbers) -> Numbers:
         """Return the line's time at each of these places on the axis, or NaN where the line isn't drawn."""
@@ -185,8 +193,9 @@ class WaitsPanel:
         if line.never:
             timed = 100 * len(line.seconds) / line.total
             rise = stroke | {"linestyle": ":", "linewidth": 1.2}
-            panel.plot([timed, timed], [min(end, self.limit), self._never_height], **rise)
-            panel.plot([timed, 100], [self._never_height] * 2, **stroke | {"linewidth": 4})
+            never = self._never_heights[line]
+            panel.plot([timed, timed], [min(end, self.limit), never], **rise)
+            panel.plot([timed, 100], [never, never], **stroke | {"linewidth": 3})
         if style["marker"]:
             markers = {**style, "linestyle": "", "clip_on": False, "zorder": 5}
             panel.plot(_percent_at(marked), self._heights_at(line, marked), **markers)
@@ -207,21 +216,20 @@ class WaitsPanel:
 
     def _label(self, line: WaitLine, style: LineStyle) -> LineLabel:
         """Return the line's label. A time stands at its own height, and a share where the line ends."""
+        name = one_line(line.result.name)
+        end = self._never_heights.get(line, min(self.factor * line.summary.longest, self.limit))
         if self.deadline is not None:
-            height = self.factor * line.summary.longest
-            value = f"{line.share_within(self.deadline):.0%}"
-        elif line.summary.count:
-            height = self.factor * self._seconds(line)
-            value = line.result.facts.time_text(self._seconds(line))
-            if line.never:
-                value += "*"
-            if height > self.limit:
-                value = f"↑ {value}"
-        else:
-            height = 0.0
-            value = "never" if line.never else "–"
-        height = self._never_height if line.never and not line.summary.count else min(height, self.limit)
-        return LineLabel(one_line(line.result.name), style, height, value, line.warning)
+            is_linked = bool(line.never) or self.factor * line.summary.longest <= self.limit
+            return LineLabel(name, style, end, line.on_time(self.deadline), line.warning, is_linked)
+        if not line.summary.count:
+            return LineLabel(name, style, end, "never" if line.never else "–", line.warning)
+        height = self.factor * self._seconds(line)
+        value = line.result.facts.time_text(self._seconds(line))
+        if line.never:
+            value += "*"
+        if height > self.limit:
+            return LineLabel(name, style, self.limit, f"↑ {value}", line.warning, is_linked=False)
+        return LineLabel(name, style, height, value, line.warning)
 
 
 def _stretched(percent: Any) -> Any:

@@ -10,7 +10,7 @@ from labkit.ledger import Kind
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import capitalized, one_line, quoted
 from labkit.results.ranking.focus import Group, key_of
-from labkit.results.ranking.measures import MIN_TASKS_FOR_P95
+from labkit.results.ranking.measures import MIN_TASKS_FOR_P95, late_share
 from labkit.results.run_facts.facts import RunFacts
 
 MAX_CUSTOMERS_NAMED = 3
@@ -83,10 +83,9 @@ class WaitLine:
             return ""
         return missing_label(self.result)
 
-    def share_within(self, deadline: float) -> float:
-        """Return the share of all the line's tasks that took at most this many of the workload's own seconds."""
-        on_time = self.seconds * self.result.facts.conditions.speed_up <= deadline
-        return int(on_time.sum()) / max(self.total, 1)
+    def on_time(self, deadline: float) -> str:
+        """Return the share of all the line's tasks that met the deadline, exactly as the verdict writes it."""
+        return late_share(deadline, self.group).text(self.result)
 
     def title(self) -> str:
         """Return the title of a chart with no other run."""
@@ -114,7 +113,7 @@ class WaitLine:
         if not summary.count:
             numbers = f"none of {tasks_of(self.group) if self.group else 'the tasks'} {self.milestone.verb}"
         elif deadline is not None:
-            numbers += f"; {self.share_within(deadline):.0%} were on time"
+            numbers += f"; {self.on_time(deadline)} were on time"
         warning = f" ({self.warning})" if self.warning else ""
         return f"With {quoted(self.result.name)}, {numbers}{warning}."
 
@@ -157,9 +156,7 @@ def tasks_of(group: Group | None) -> str:
     """Return a group's tasks as a noun: "short tasks", "the other customers' tasks"."""
     if group is None:
         return "tasks"
-    if group.label_of is not key_of:
-        return group.name
-    return f"{group.name}' tasks" if group.name.endswith("s") else f"{group.name}'s tasks"
+    return group.tasks_name if group.label_of is key_of else group.name
 
 
 def heading_of(group: Group | None, milestone: Milestone, is_short: bool) -> str:
