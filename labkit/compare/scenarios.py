@@ -174,10 +174,11 @@ def _backlog() -> list[Task]:
 
 def _few_long() -> list[Task]:
     # The gaps keep events at different workers well apart, so no race between two acks decides who gets a task.
+    # Twenty tasks are enough for a p95, which, unlike an average, shows the long tasks that a busy worker reserves.
     workload = []
-    for number in range(16):
-        seconds, task_class = (8.0, LONG) if number in (0, 2, 4, 6) else (1.5, SHORT)
-        delay = 0.3 if number else 0.0
+    for number in range(20):
+        seconds, task_class = (8.0, LONG) if number in (0, 2, 4, 6) else (1.0, SHORT)
+        delay = 0.2 if number else 0.0
         workload.append(_task(seconds, key=_account(number), task_class=task_class, delay=delay))
     return workload
 
@@ -310,7 +311,7 @@ SCENARIOS: dict[str, Scenario] = {
             "pool",
             "Celery's worker pools",
             "With Celery's defaults, one worker sits on tasks while another is idle. Which settings fix that?",
-            "2 workers share 16 tasks (four of 8 s, the rest 1.5 s), one every 0.3 s. A Celery worker has 2 slots.",
+            "2 workers share 20 tasks (four of 8 s, the rest 1 s), one every 0.2 s. A Celery worker has 2 slots.",
             _few_long,
             (
                 _celery("Celery defaults", multiplier=4),
