@@ -16,16 +16,17 @@ WINNER_BAR: dict[str, Any] = {"facecolor": BLUE, "linewidth": 0}
 OTHER_BAR: dict[str, Any] = {"facecolor": SHADE, "linewidth": 0}
 PARTIAL_BAR: dict[str, Any] = {"facecolor": PAPER, "edgecolor": MIDDLE, "linestyle": ":", "linewidth": 1.5}
 THICKNESS = 0.62  # of a row
-MAX_WRAPPED_ROWS = 8  # strategies for whose long names a full-size chart grows taller
-MAX_WRAPPED_COMPACT_ROWS = 4
+MAX_WRAPPED_ROWS = 8  # strategies for whose names a chart grows taller
+MAX_WRAPPED_COMPACT_ROWS = 6
 MAX_HEADING_LINES = 3
-FIRST_COLUMN_WEIGHT = 2.5  # times as much of the spare room as any other column
+FIRST_COLUMN_WEIGHT = 2.0  # times as much of the spare room as any other column
 
 # All in inches
 ROW_HEIGHT = 0.56
 MIN_ROW_HEIGHT = 0.26
 PANEL_MARGIN = 0.3  # that the layout leaves beside each column, and beside the names
 MAX_HEADING_WIDTH = 5.0
+AMPLE_ROOM = 1.5  # for the bars, with which no heading needs to wrap
 MIN_BAR_ROOM = 0.25
 ARROW_ROOM = 0.05
 
@@ -68,19 +69,17 @@ def draw_table(
 ) -> Chart:
     """Fill a framed chart with these columns, of which the first is the most important, and return the chart."""
     won = [result.is_among(winners) for result in comparison]
-    max_rows = MAX_WRAPPED_COMPACT_ROWS if chart.compact else MAX_WRAPPED_ROWS
-    is_crowded = chart.compact or len(columns) > 2
-    wraps = len(comparison) <= max_rows and (has_long_names(comparison) or len(columns) > 2)
-    names = row_names(comparison, TWO_LINES if wraps else MIN_ROW_HEIGHT, compact=is_crowded)
-    names = [f"{WINNER} {name}" if has_won else name for name, has_won in zip(names, won, strict=True)]
-    name_width = max(width_of(line) for name in names for line in name.split("\n"))
-    room = chart.width - name_width - PANEL_MARGIN * (len(columns) + 1)
-    widths = _column_widths(chart, columns, room)
+    names = _marked_names(chart, comparison, won, is_crowded=len(columns) > 2)
+    name_width = max(map(_text_width, names, won))
+    columns = _fitting_columns(chart, columns, chart.width - name_width)
+    widths = _column_widths(columns, chart.width - name_width)
     panels = chart.panels(1, len(columns), width_ratios=widths)
     for panel, column, width in zip(panels, columns, widths, strict=True):
         panel.rows([""] * len(comparison), 1.0)
         panel.head(column.heading, width, fontsize=SMALL, linespacing=1.0)
     panels[0].name_rows(range(len(names)), names, linespacing=1.0)
+    for label, has_won in zip(panels[0].get_yticklabels(), won, strict=True):
+        label.set_fontweight("bold" if has_won else "normal")
     min_row_height = TWO_LINES if any("\n" in name for name in names) else MIN_ROW_HEIGHT
     chart.arrange(ROW_HEIGHT * len(names), min_row_height * len(names))
     for panel, column in zip(panels, columns, strict=True):
@@ -88,19 +87,47 @@ def draw_table(
     return chart
 
 
-def _column_widths(chart: Chart, columns: Sequence[Column], room: float) -> list[float]:
+def _marked_names(chart: Chart, comparison: Comparison, won: Sequence[bool], is_crowded: bool) -> list[str]:
+    """Return the names with their stars. They wrap if they are long, or if the columns need the room."""
+    max_rows = MAX_WRAPPED_COMPACT_ROWS if chart.compact else MAX_WRAPPED_ROWS
+    wraps = len(comparison) <= max_rows and (is_crowded or has_long_names(comparison))
+    names = row_names(comparison, TWO_LINES if wraps else MIN_ROW_HEIGHT, compact=chart.compact or is_crowded)
+    return [f"{WINNER} {name}" if has_won else name for name, has_won in zip(names, won, strict=True)]
+
+
+def _text_width(text: str, is_bold: bool) -> float:
+    return max(width_of(line, bold=is_bold) for line in text.split("\n"))
+
+
+def _fitting_columns(chart: Chart, columns: Sequence[Column], room: float) -> Sequence[Column]:
+    """Return as many of the columns as fit into ``room`` inches. The chart's description has them all."""
+    chart.require_room(_spare_room(columns, room, MAX_HEADING_LINES) >= 0)
+    while len(columns) > 1 and _spare_room(columns, room, MAX_HEADING_LINES) < 0:
+        columns = columns[:-1]
+    return columns
+
+
+def _column_widths(columns: Sequence[Column], room: float) -> list[float]:
     """Return the columns' shares of ``room`` inches. Their headings wrap as far as it takes to leave room for bars."""
-    for lines in range(1, MAX_HEADING_LINES + 1):
-        needed = [
-            max(_label_room(column.entries) + MIN_BAR_ROOM, _heading_width(column.heading, lines))
-            for column in columns
-        ]
-        if sum(needed) <= (0.8 if lines == 1 else 1) * room:
-            break
-    chart.require_room(sum(needed) <= room)
-    weights = [FIRST_COLUMN_WEIGHT] + [1.0] * (len(columns) - 1)
-    spare = max(0.0, room - sum(needed)) / sum(weights)
-    return [need + spare * weight for need, weight in zip(needed, weights, strict=True)]
+    lines = 1 if _spare_room(columns, room, 1) >= AMPLE_ROOM else 2
+    if _spare_room(columns, room, lines) < 0:
+        lines = MAX_HEADING_LINES
+    weights = [FIRST_COLUMN_WEIGHT]
+    for column in columns[1:]:
+        weights.append(1.0 if any(entry.length for entry in column.entries) else 0.0)
+    spare = max(0.0, _spare_room(columns, room, lines)) / sum(weights)
+    return [
+        _min_width(column, lines) + spare * weight for column, weight in zip(columns, weights, strict=True)
+    ]
+
+
+def _spare_room(columns: Sequence[Column], room: float, heading_lines: int) -> float:
+    return room - PANEL_MARGIN - sum(_min_width(column, heading_lines) + PANEL_MARGIN for column in columns)
+
+
+def _min_width(column: Column, heading_lines: int) -> float:
+    labels = [_label_room([entry]) + (MIN_BAR_ROOM if entry.length else 0.0) for entry in column.entries]
+    return max(*labels, _heading_width(column.heading, heading_lines))
 
 
 def _heading_width(heading: str, lines: int) -> float:

@@ -104,7 +104,7 @@ def _explain_marks(chart: Chart, columns: Sequence[Column]) -> None:
         value = f", {min(ideals)}" if len(ideals) == 1 else ""
         notes.append(f"Dashed line: the ideal total time{value}.")
     if any(entry.is_partial for entry in entries):
-        notes.append("Hollow bars leave out the undone tasks.")
+        notes.append("Hollow bars: runs that left more tasks undone.")
     if notes:
         chart.footnote(" ".join(notes))
 

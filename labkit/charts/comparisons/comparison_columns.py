@@ -63,8 +63,8 @@ def _entry(verdict: Verdict, measure: Measure, result: Result) -> Entry:
 
 
 def _why_ruled_out(verdict: Verdict, result: Result) -> str:
-    """Return on what the result lost before the deciding step, such as "7 lost", or "" if it got that far."""
+    """Return on what the result lost before the deciding step, such as "7 left undone", or "" if it got that far."""
     for step in verdict.measures[: verdict.measures.index(verdict.deciding)]:
         if result.total and not result.is_among(verdict.after(step)):
-            return missing_label(result) if step is UNDONE else f"{step.text(result)} {step.heading.lower()}"
+            return f"{step.text(result)} {step.heading.lower()}"
     return ""

@@ -88,7 +88,6 @@ def test_a_run_that_left_tasks_undone_has_no_bar_for_the_deciding_time():
     times, undone = charts.comparison(Comparison((replace(lossy, done=4, lost=2), fast, slow))).axes
     assert lengths(times) == pytest.approx([0, 2, 3])
     assert labels(undone) == ["2 lost", "0", "0"]
-    assert "2 lost" in labels(times)[0]
 
 
 def test_runs_that_left_the_same_number_of_tasks_undone_keep_their_bars():
@@ -127,6 +126,19 @@ def test_duplicates_get_a_column_even_if_they_do_not_decide():
     first, second = took(2.0, 3.0)
     chart = charts.comparison(Comparison((replace(first, done_twice=3), second)))
     assert labels(panels(chart)["Done twice"]) == ["3", "0"]
+
+
+@pytest.mark.parametrize("compact", [False, True])
+def test_long_names_and_every_kind_of_trouble_do_not_make_texts_collide(compact):
+    first, second, third = (
+        replace(
+            result, name=f"prefetch 10, quorum queue, retry after {number} s", workers=number, done_twice=1
+        )
+        for number, result in enumerate(took(11.1, 22.2, 33.3), start=1)
+    )
+    chart = charts.comparison(Comparison((replace(first, done=2, lost=4), second, third)), compact=compact)
+    assert text_problems(chart) == []
+    assert "worker-seconds" in chart.sentence
 
 
 def test_a_long_headline_is_written_in_full():
