@@ -19,7 +19,6 @@ THICKNESS = 0.62  # of a row
 MAX_WRAPPED_ROWS = 8  # strategies for whose names a chart grows taller
 MAX_WRAPPED_COMPACT_ROWS = 6
 MAX_HEADING_LINES = 3
-FIRST_COLUMN_WEIGHT = 2.0  # times as much of the spare room as any other column
 
 # All in inches
 ROW_HEIGHT = 0.56
@@ -27,6 +26,8 @@ MIN_ROW_HEIGHT = 0.26
 PANEL_MARGIN = 0.3  # that the layout leaves beside each column, and beside the names
 MAX_HEADING_WIDTH = 5.0
 AMPLE_ROOM = 1.5  # for the bars, with which no heading needs to wrap
+SIDE_BAR_ROOM = 1.3  # for the longest bar in any column but the first
+MIN_CUT_BAR_ROOM = 1.0  # in a shorter bar, the marks of a cut would run together
 MIN_BAR_ROOM = 0.25
 ARROW_ROOM = 0.05
 
@@ -70,7 +71,7 @@ def draw_table(
     """Fill a framed chart with these columns, of which the first is the most important, and return the chart."""
     won = [result.is_among(winners) for result in comparison]
     names = _marked_names(chart, comparison, won, is_crowded=len(columns) > 2)
-    name_width = max(map(_text_width, names, won))
+    name_width = max(map(_text_width, names, won, strict=True))
     columns = _fitting_columns(chart, columns, chart.width - name_width)
     widths = _column_widths(columns, chart.width - name_width)
     panels = chart.panels(1, len(columns), width_ratios=widths)
@@ -112,12 +113,18 @@ def _column_widths(columns: Sequence[Column], room: float) -> list[float]:
     lines = 1 if _spare_room(columns, room, 1) >= AMPLE_ROOM else 2
     if _spare_room(columns, room, lines) < 0:
         lines = MAX_HEADING_LINES
-    weights = [FIRST_COLUMN_WEIGHT]
-    for column in columns[1:]:
-        weights.append(1.0 if any(entry.length for entry in column.entries) else 0.0)
-    spare = max(0.0, _spare_room(columns, room, lines)) / sum(weights)
+    spare = max(0.0, _spare_room(columns, room, lines))
+    first, *widths = [_min_width(column, lines) for column in columns]
+    lacking = []
+    for column, width in zip(columns[1:], widths, strict=True):
+        has_bars = any(entry.length for entry in column.entries)
+        lacking.append(max(0.0, _label_room(column.entries) + SIDE_BAR_ROOM - width) if has_bars else 0.0)
+    # The first column keeps at least half of the spare room.
+    granted = min(sum(lacking), spare / 2)
+    share = granted / sum(lacking) if granted else 0.0
     return [
-        _min_width(column, lines) + spare * weight for column, weight in zip(columns, weights, strict=True)
+        first + spare - granted,
+        *(width + share * lack for width, lack in zip(widths, lacking, strict=True)),
     ]
 
 
@@ -149,9 +156,13 @@ def _label_room(entries: Sequence[Entry]) -> float:
 def _draw_column(panel: Panel, column: Column, won: Sequence[bool], is_first: bool) -> None:
     barred = [entry for entry in column.entries if entry.length or column.is_share]
     ends = [max(entry.length, entry.ideal or 0.0) for entry in barred]
-    limit = max(axis_limit(ends, column.min_scale), column.min_scale) or 1.0
     width = panel.inches[0]
-    panel.set_xlim(0, limit * width / max(width - _label_room(barred), MIN_BAR_ROOM))
+    bar_room = max(width - _label_room(barred), MIN_BAR_ROOM)
+    limit = max([column.min_scale, *ends]) or 1.0
+    # Of two bars, the shorter one is readable by its label, however short it is.
+    if len(ends) > 2 and bar_room >= MIN_CUT_BAR_ROOM:
+        limit = max(axis_limit(ends, column.min_scale), column.min_scale)
+    panel.set_xlim(0, limit * width / bar_room)
     for row, (entry, has_won) in enumerate(zip(column.entries, won, strict=True)):
         style = WINNER_BAR if has_won else OTHER_BAR
         end = min(entry.length, limit)

@@ -41,7 +41,7 @@ def comparison(
     """Draw strategies side by side, with the verdict as the title.
 
     The number that decides comes first, and the winners are highlighted. Further columns show any undone tasks, the
-    other steps of the rule, the winner's largest price, and the cost if the teams differ.
+    other steps of the rule, the cost if the teams differ, and the winner's largest price.
 
     Args:
         runs: A comparison, a list of runs, or a dictionary of runs by name.

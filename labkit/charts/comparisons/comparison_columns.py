@@ -13,17 +13,17 @@ MIN_COUNT_SCALE = 0.1  # of all tasks, so that a single task doesn't fill a colu
 
 
 def measures_shown(verdict: Verdict) -> list[Measure]:
-    """Return the number that decides, the rule's other steps, any duplicates, the price and the cost, each once."""
+    """Return the number that decides, the rule's other steps, any duplicates, the cost and the price, each once."""
     measures = [verdict.deciding]
     if verdict.incomplete or verdict.focus == "safety":
         measures.append(UNDONE)
     measures += [measure for measure in verdict.measures if measure is not UNDONE]
     if any(result.done_twice for result in verdict.results):
         measures.append(DUPLICATES)
-    if verdict.price is not None:
-        measures.append(verdict.price.measure)
     if verdict.teams_differ:
         measures.append(WORKER_SECONDS)
+    if verdict.price is not None:
+        measures.append(verdict.price.measure)
     return list({measure.heading: measure for measure in measures}.values())
 
 

@@ -151,7 +151,7 @@ def test_a_long_headline_is_written_in_full():
 def test_a_winner_with_a_larger_team_is_shown_with_its_cost():
     tasks = workload(2.0, 1.0, 1.0)
     chart = charts.comparison(Comparison((simulated("one", tasks, 1), simulated("six", tasks, 6))))
-    assert [bar.get_width() for bar in chart.axes[-1].patches] == pytest.approx([4, 12])
+    assert lengths(panels(chart)["Cost in worker-seconds"]) == pytest.approx([4, 12])
 
 
 @pytest.mark.parametrize("options", [{}, {"compact": True}, {"title": "Mine"}])
