@@ -14,7 +14,7 @@ PAIR_OUTLIER_FACTOR, PAIR_LIMIT_FACTOR = 25.0, 20.0
 
 ARROW_SIZE = 11  # points
 BREAK_WIDTH = 4  # points
-BREAK_START, BREAK_END = 0.90, 0.93  # shares of a bar's length, between which the slanted gap crosses it
+BREAK_START, BREAK_END = 0.84, 0.87  # shares of a bar's length, between which the slanted gap crosses it
 
 
 def axis_limit(values: Iterable[float], floor: float = 0.0) -> float:

@@ -24,6 +24,8 @@ from labkit.results.curves.curves import Curves
 from labkit.results.phrases import one_line, quoted
 
 MAX_MARKERS = 12  # on one line
+BAND_OPACITY = 0.18
+ALL_BANDS_OPACITY = 0.54  # so that many overlapping bands don't hide the lines
 HEIGHT = 3.6  # inches of the panel
 MIN_HEIGHT = 2.7
 MIN_SIZED_HEIGHT = 2.0  # in a figure of a given size
@@ -182,10 +184,11 @@ def _draw_bars(panel: Panel, study: Curves, numbers: Samples, top: float) -> Non
 def _draw_lines(panel: Panel, study: Curves, styles: Sequence[LineStyle], numbers: Samples) -> None:
     values = study.axis.values
     marker_step = math.ceil(len(values) / MAX_MARKERS)
+    opacity = min(BAND_OPACITY, ALL_BANDS_OPACITY / len(numbers))
     for strategy, line in enumerate(numbers):
         means, lows, highs = line.T
         colour = styles[strategy]["color"]
-        panel.fill_between(values, lows, highs, color=colour, alpha=0.18, linewidth=0)
+        panel.fill_between(values, lows, highs, color=colour, alpha=opacity, linewidth=0)
         panel.plot(values, means, markevery=marker_step, clip_on=False, **styles[strategy])
     panel.grid(color=PALE)
 
