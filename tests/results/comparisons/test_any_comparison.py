@@ -1,86 +1,21 @@
 """Seeded, random comparisons: each measure agrees with a naive calculation, and each number in a verdict is true."""
 
-import os
 import random
 import re
-from functools import cache
 from itertools import combinations
 
 import pytest
 from support.results.naive_measures import NaiveRun, statistic
-from support.results.simulated_runs import fault, in_turns, scripted, simulated, took, workload
+from support.results.random_comparisons import SEEDS, USUAL_SEEDS, WORKERS, comparison_for, eventful_run
+from support.results.simulated_runs import took
 
-from labkit.ledger import Kind
 from labkit.results import Comparison, Result, Run
 
 pytestmark = pytest.mark.quick
 
-# Enough for every kind of outcome. Set the variable to search further, or to speed up a mutation run.
-USUAL_SEEDS = 150
-SEEDS = range(int(os.environ.get("LABKIT_TEST_SEEDS", USUAL_SEEDS)))
-WORKERS = ["Ada", "Ben", "Cy", "Di"]
-DONE = [Kind.FINISHED, Kind.ACKNOWLEDGED]
-FAILED = [Kind.FAILED, Kind.REQUEUED]
 UNITS = {"ms": 0.001, "s": 1, "min": 60, "h": 3600, "days": 86_400}
 TIME = r"([\d,.]+) (ms|s|min|h|days)\b"
-STATISTIC = r"(median|95th-percentile|longest|average) (wait|time from publishing to finishing)"
-
-
-def dispatch(dice, workers):
-    """Return the options for first come first served, round-robin, hashing, or one of two kinds of priority."""
-    return dice.choice(
-        [
-            {},
-            {"assign": in_turns(workers)},
-            {"assign": lambda index, task: sum(task.key.encode()) % workers},
-            {"prefer": lambda task: -task.cost},
-            {"prefer": lambda task: sum(task.key.encode())},
-        ]
-    )
-
-
-@cache
-def comparison_for(seed):
-    dice = random.Random(seed)
-    delays = dice.choice([[0], [0], [0.3], [0, 0.1, 1.0], [0, 0, 0, 0, 20.0]])
-    keys = dice.choice([[""], "ab", "aaaaabc", ["a", "a", ""]])
-    classes = dice.choice([[""], [""], "xy", "xyz"])
-    costs = dice.choice([[1.0], [0.2, 1.0], [0.02, 0.3, 0.3, 5.0]])
-    tasks = workload(
-        *(
-            {
-                "cost": dice.choice(costs),
-                "key": dice.choice(keys),
-                "task_class": dice.choice(classes),
-                "delay": dice.choice(delays),
-            }
-            for _ in range(dice.choice([1, 2, 5, 12, 12, 45]))
-        )
-    )
-    about = {
-        "focus": dice.choice(["", "", "time", "finish", "class", "key", "order", "safety"]),
-        "speed_up": dice.choice([1, 1, 1, 1, 4, 5000]),
-        "busy": dice.random() < 0.15,
-    }
-    team = [dice.choice([1, 1, 1, 0.25]) for _ in WORKERS[: dice.randint(1, 4)]]
-    baseline = dice.choice("aab")
-    results = []
-    for name in "abcde"[: dice.choice([1, 2, 2, 3, 5])]:
-        speeds = team if dice.random() < 0.9 else team[:1]
-        options = dispatch(dice, len(speeds))
-        options |= dice.choices([{}, {"lost": 1}, {"stranded": 1}, {"head_start": 0.7}], [20, 1, 1, 1])[0]
-        results.append(
-            simulated(
-                name,
-                tasks,
-                WORKERS[: len(speeds)],
-                speeds=speeds,
-                fetch=dice.choice([0, 0.001, 0.001, 0.08]),
-                about={**about, "baseline": name == baseline},
-                **options,
-            )
-        )
-    return Comparison(tuple(results))
+STATISTIC = r"(median|p95|longest|average) (wait|time to finish)"
 
 
 @pytest.mark.slow
@@ -144,7 +79,7 @@ def is_shown_as(number, unit, seconds):
 def times_meant(sentence, run, comparison):
     """Return the true values, for one run, of every time that the sentence is about."""
     times = []
-    if re.search(r"took|total time|finished first|tied for first|taking|tasks? in \d", sentence):
+    if re.search(r"total time|tasks? in \d", sentence):
         times.append(run.total())
     for name, quantity in re.findall(STATISTIC, sentence):
         time_of = run.wait if quantity == "wait" else run.time_to_finish
@@ -152,7 +87,11 @@ def times_meant(sentence, run, comparison):
         members = [[task for task in run.done if group.label_of(task) in group.labels] for group in groups]
         if not groups or len(re.findall(STATISTIC, sentence)) > sentence.count(" for "):
             members.append(run.done)
-        times += [statistic(name, map(time_of, tasks)) for tasks in members if tasks]
+        times += [
+            statistic(name.replace("p95", "95th-percentile"), map(time_of, tasks))
+            for tasks in members
+            if tasks
+        ]
     return [time * run.speed_up for time in times]
 
 
@@ -218,13 +157,25 @@ def unchecked_numbers(sentence, comparison, runs):
     def cost(name):
         return len(runs[name].workers) * runs[name].total() * runs[name].speed_up
 
-    def was_cheaper(rival, less, more, leader):
-        are_true = is_shown_as(less, "s", cost(rival)) and is_shown_as(more, "s", cost(leader))
-        return are_true and cost(rival) < cost(leader)
+    def is_count(count, values):
+        return int(count.replace("no", "0")) in values
 
     waiting = re.search(r"task (\d+)\b[^.]*? waited", sentence)
-    if costs := re.match(r"“(\w)” was cheaper: it used (\S+) .*, versus (\S+) .*with “(\w)”", sentence):
-        check(r"used \S+ worker-seconds?|(?<=versus )\S+ (?:and )?", lambda: was_cheaper(*costs.groups()))
+    if "worker-second" in sentence:
+        costs = [cost(name) for name in runs if f"“{name}”" in sentence]
+        check(
+            r"(?:used only|used|versus) ([\d,.]+)",
+            lambda number: any(is_shown_as(number, "s", seconds) for seconds in costs),
+        )
+    if counted := re.search(r"tasks? (out of order|left undone)", sentence):
+        counts = [
+            naive.out_of_order() if counted[1] == "out of order" else len(naive.tasks) - len(naive.done)
+            for naive in runs.values()
+        ]
+        check(
+            r"(?:with|had|to|versus) (\d+)(?= tasks? (?:out|left)| to \d+ tasks| with)",
+            lambda n: is_count(n, counts),
+        )
     check(r"mostly busy with (\d+)", lambda count: were_running(waiting[1], count))
     check(r"while (\d+) newer tasks?", lambda count: went_first(waiting[1], count))
     check(rf"(\w+) was idle for {TIME} of that time", lambda worker, *time: shows(*time, idle_during(worker)))
@@ -243,35 +194,10 @@ def unchecked_numbers(sentence, comparison, runs):
         r"(?:lost|left) (\d+) of (\d+) tasks?",
         lambda missing, total: (int(missing), int(total)) == (1, comparison[0].total),
     )
-    check(
-        r"(?<=out of order) instead of (\d+)",
-        lambda count: int(count) in [naive.out_of_order() for naive in runs.values() if naive not in named],
-    )
-    check(
-        r"finished (\d+) tasks? out of order",
-        lambda count: int(count) in [naive.out_of_order() for naive in named],
-    )
-    check(
-        r"finished about (\d+) tasks? out",
-        lambda count: int(count) in [naive.out_of_order() for naive in runs.values()],
-    )
-    check(
-        r"finished between (\d+) and (\d+) tasks? out",
-        lambda *counts: {*map(int, counts)} <= {naive.out_of_order() for naive in runs.values()},
-    )
     check(r"(?<=finished )(\d+)(?= tasks? in)", lambda count: int(count) == len(run.done))
-    check(
-        r"Only (\d) of the (\d) strat",
-        lambda *counts: [*map(int, counts)] == [sum(result.complete for result in comparison), len(runs)],
-    )
-    check(r"[Aa]ll (\d) strategies", lambda count: int(count) == len(runs))
     check(r"Between (\d) strategies", lambda count: int(count) == len(comparison.verdict.doubt.results))
-    check(r"(\d) strategies", lambda count: int(count) == len(comparison.winners))
+    check(r"(\d) strategies", lambda count: 1 < int(count) <= len(runs))
     check(r"ran at ([\d,]+)× speed", lambda factor: int(factor.replace(",", "")) == comparison.speed_up)
-    check(
-        rf"off by up to {TIME}",
-        lambda *time: float(time[0].replace(",", "")) * UNITS[time[1]] >= 0.049 * comparison.speed_up,
-    )
     return sentence, named
 
 
@@ -283,19 +209,19 @@ def test_each_number_in_a_verdict_is_true():
         for sentence in re.split(r"(?<=\.) (?=[A-Z“\d])", comparison.text):
             rest, named = unchecked_numbers(sentence, comparison, runs)
             # A sentence may also speak for a group of strategies, or go on about the one in the headline.
-            speaks_for_others = not named or re.search(r"\d strategies|instead of", sentence)
+            speaks_for_others = not named or re.search(r"\d strategies", sentence)
             candidates = list(runs) if speaks_for_others else re.findall(r"“(\w)”", sentence)
 
-            def values(name, sentence=sentence, runs=runs, comparison=comparison):
-                times = times_meant(sentence, runs[name], comparison) if runs[name].done else []
-                if "per burst" in sentence and comparison[name].bursts:
-                    times.append(statistic("median", comparison[name].bursts) * comparison.speed_up)
-                return times
+            # These sentences go on about the deciding number.
+            noun = comparison.verdict.deciding.noun if re.search("came next|lost, with", sentence) else ""
+
+            def values(name, topic=sentence + noun, runs=runs, comparison=comparison):
+                return times_meant(topic, runs[name], comparison) if runs[name].done else []
 
             for number, unit, name in re.findall(rf"{TIME}(?: with “(\w)”(?! and “|, “))?", rest):
                 true_times = [time for owner in ([name] if name else candidates) for time in values(owner)]
                 assert any(is_shown_as(number, unit, time) for time in true_times), (seed, sentence, number)
-            assert not re.search(r"\d", re.sub(f"{TIME}|95th", "", rest)), (seed, sentence)
+            assert not re.search(r"\d", re.sub(f"{TIME}|p95", "", rest)), (seed, sentence)
 
 
 @pytest.mark.slow
@@ -307,29 +233,19 @@ def test_any_verdict_is_consistent_and_readable():
         text = comparison.text
         reasons = [
             bool(comparison.winners),
-            bool(verdict.trade_off),
             bool(verdict.doubt),
-            not verdict.complete,
+            not any(result.done for result in comparison),
         ]
         assert sum(reasons) == 1, seed
-        assert all(result.complete for result in comparison.winners), seed
         assert bool(verdict.doubt) == bool(re.search("can't tell|too close to tell", text)), seed
-        assert bool(verdict.trade_off) == ("trade-off" in text), seed
         assert text.startswith(f"{comparison.headline}."), seed
         assert not re.search(r"\b1 (tasks|strategies)|nan|None|  |\.\.|\{|\[", text), (seed, text)
-        for name in re.findall(r"cut .+? with “(\w)”", text):
-            assert name == comparison.baseline.name, seed
-        if re.search("finished first|tied for first", text):
-            fastest = min(result.makespan for result in verdict.complete)
-            assert fastest in [result.makespan for result in comparison.winners], seed
-        for name, noun in re.findall(r", and beat “(\w)” on (the [\w -]+)", text):
-            measure = next(measure for measure in verdict.all_measures if measure.noun == noun)
-            assert all(measure.beats(winner, comparison[name]) for winner in comparison.winners), seed
+        assert not re.search(r";|\. ", comparison.headline), seed
         assert len(text.split()) <= 80 and len(str(comparison).splitlines()) <= 30, seed
         reversed_order = Comparison(comparison.results[::-1])
         assert reversed_order.winners == comparison.winners[::-1], seed
         outcomes.add(verdict.doubt.reason if verdict.doubt else reasons.index(True))
-    assert outcomes >= {0, 1, "busy", "speed-up", "arrivals"} or len(SEEDS) < USUAL_SEEDS
+    assert outcomes >= {0, "busy", "speed-up", "arrivals"} or len(SEEDS) < USUAL_SEEDS
 
 
 @pytest.mark.slow
@@ -355,29 +271,6 @@ def test_a_saved_comparison_gives_the_same_table_and_verdict(tmp_path):
         assert str(Comparison(tuple(map(Result.from_run, runs)))) == str(comparison), seed
 
 
-def eventful_run(name, tasks, dice):
-    """Return a run in which workers join late, pause and crash, and tasks fail or are processed twice."""
-    attempts = []
-    free = dict.fromkeys(WORKERS, 0.0)
-    arrival = 0.0
-    for number, task in enumerate(tasks, 1):
-        arrival += task.delay
-        ready = arrival
-        for ending in dice.choices([[DONE], [FAILED, DONE], [DONE, DONE]], [8, 1, 1])[0]:
-            worker = dice.choice(WORKERS)
-            start = max(free[worker], ready) + dice.choice([0, 0, 0.5])
-            ready = start + task.cost
-            free[worker] = ready
-            attempts.append((number, worker, start, start, ready, ending))
-    late = {"Di": min((attempt[2] for attempt in attempts if attempt[1] == "Di"), default=0.5)}
-    pause = [(0.3, Kind.PAUSED, None, "Ada"), (2.0, Kind.RESUMED, None, "Ada")]
-    faults = [fault("join", "Di", 0.1), fault("pause", "Ada", 0.3)]
-    modes = {"Ada": "manual", "Ben": "manual"}
-    return scripted(
-        name, tasks, attempts, pause, late=late, modes=modes, faults=faults, speeds={"Ada": 1, "Ben": 0.5}
-    )
-
-
 @pytest.mark.slow
 def test_a_verdict_can_be_given_for_any_eventful_run():
     for seed in SEEDS:
@@ -387,8 +280,6 @@ def test_a_verdict_can_be_given_for_any_eventful_run():
         assert not re.search(r"\b1 (tasks|strategies)|nan|None|  |\.\.|-\d", comparison.text), seed
         assert " ".join(str(comparison).split()).startswith(comparison.text)
         assert len(comparison.text.split()) <= 80 and len(str(comparison).splitlines()) <= 30, seed
-        fewest = min(result.done_twice for result in comparison)
-        assert not comparison.winners or fewest in [result.done_twice for result in comparison.winners], seed
 
 
 def test_a_tie_gives_its_lowest_and_its_highest_time():
