@@ -89,9 +89,9 @@ def draw_table(
 
 
 def _marked_names(chart: Chart, comparison: Comparison, won: Sequence[bool], is_crowded: bool) -> list[str]:
-    """Return the names with their stars. They wrap if they are long, or if the columns need the room."""
+    """Return the names with their stars. They wrap if they are long, or to leave room for a full-size chart's columns."""
     max_rows = MAX_WRAPPED_COMPACT_ROWS if chart.compact else MAX_WRAPPED_ROWS
-    wraps = len(comparison) <= max_rows and (is_crowded or has_long_names(comparison))
+    wraps = len(comparison) <= max_rows and (has_long_names(comparison) or (is_crowded and not chart.compact))
     names = row_names(comparison, TWO_LINES if wraps else MIN_ROW_HEIGHT, compact=chart.compact or is_crowded)
     return [f"{WINNER} {name}" if has_won else name for name, has_won in zip(names, won, strict=True)]
 
