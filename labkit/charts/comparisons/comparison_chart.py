@@ -41,7 +41,7 @@ def comparison(
     """Draw strategies side by side, with the verdict as the title.
 
     The number that decides comes first, and the winners are highlighted. Further columns show any undone tasks, the
-    other steps of the rule, the winner's largest price, and the cost if the teams differ.
+    other steps of the rule, the cost if the teams differ, and the winner's largest price.
 
     Args:
         runs: A comparison, a list of runs, or a dictionary of runs by name.
@@ -104,7 +104,7 @@ def _explain_marks(chart: Chart, columns: Sequence[Column]) -> None:
         value = f", {min(ideals)}" if len(ideals) == 1 else ""
         notes.append(f"Dashed line: the ideal total time{value}.")
     if any(entry.is_partial for entry in entries):
-        notes.append("Hollow bars leave out the undone tasks.")
+        notes.append("Hollow bars: runs that left more tasks undone.")
     if notes:
         chart.footnote(" ".join(notes))
 
