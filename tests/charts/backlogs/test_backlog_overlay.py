@@ -12,6 +12,7 @@ from support.results.simulated_runs import simulated, workload
 from labkit import charts, tasks
 from labkit.compare import simulate, study
 from labkit.ledger import Ledger
+from labkit.results.comparisons.comparison import Comparison
 
 
 def lines(panel):
@@ -97,3 +98,15 @@ def test_the_chart_of_a_study_keeps_a_warning_but_not_its_advice():
     caption = " ".join(reversed([text.get_text() for text in curves.chart().texts]))
     assert warning in caption
     assert advice not in caption
+
+
+@pytest.mark.parametrize(
+    ("delay", "axis", "limit", "text"), [(0, 0, 60, "until 200 s"), (0.2, 1, 40, "up to 161")]
+)
+def test_one_outlier_is_cut_off_and_says_where_it_goes_on(delay, axis, limit, text):
+    jobs = workload(1.0, *[{"cost": 1.0, "delay": delay}] * 199)
+    teams = {"a": 8, "b": 10, "slow": 1}
+    chart = charts.backlog(Comparison(tuple(simulated(name, jobs, size) for name, size in teams.items())))
+    assert chart.axes[0].viewLim.max[axis] < limit
+    assert text in words(chart)
+    assert text_problems(chart) == []

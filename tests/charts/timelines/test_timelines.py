@@ -5,18 +5,17 @@ import re
 import numpy as np
 import pytest
 from matplotlib.collections import PolyCollection
-from matplotlib.colors import to_hex
+from matplotlib.colors import to_hex, to_rgb
 from matplotlib.text import Text
 from support.charts.chart_text import text_problems, words, written
 from support.results import simulated_runs, tapped_runs
 from support.results.generated_comparisons import SIZES, generated
 
-from labkit import charts, tasks
+from labkit import Strategy, charts, tasks
 from labkit.charts.drawing import colours
 from labkit.charts.drawing.comparison_frame import as_comparison
-from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.charts.timelines.timeline_ink import DIVIDER
-from labkit.compare import simulate
+from labkit.compare import Fault, simulate
 from labkit.ledger import Kind, Ledger
 
 FINISHED = (colours.DONE, colours.REDELIVERED, *colours.SERIES)
@@ -151,7 +150,40 @@ def test_each_band_counts_its_tasks_that_were_out_of_order():
     assert counts == [str(result.out_of_order) for result in comparison]
 
 
-def test_each_band_has_its_strategys_color():
-    comparison = generated(1, 5, 2)
-    stripes = charts.timeline(comparison).axes[0].collections[-1]
-    assert list(map(to_hex, stripes.get_color())) == run_colors(comparison.runs)
+def test_one_slow_strategy_is_cut_off_and_keeps_its_time():
+    jobs = simulated_runs.workload(*[1.0] * 40)
+    teams = {"a": 8, "b": 10, "slow": 1}
+    chart = charts.timeline(
+        as_comparison([simulated_runs.simulated(name, jobs, size) for name, size in teams.items()])
+    )
+    (panel,) = chart.axes
+    (arrow,) = (line for line in panel.lines if line.get_marker() == ">")
+    assert 5 < arrow.get_xdata()[0] < panel.get_xlim()[1] < 12
+    assert "40 s" in words(chart)
+    assert text_problems(chart) == []
+    chart.canvas.draw()
+    pixels = np.asarray(chart.canvas.buffer_rgba())[::-1, round(arrow.get_window_extent().x1) + 2 :, :3]
+    assert not (pixels == np.rint(255 * np.array(to_rgb(colours.DONE)))).all(axis=2).any()
+
+
+def test_a_comparison_shows_failures_retries_dead_letters_and_the_outage(lab):
+    policies = [
+        Strategy(name="gives up", prefetch=1, on_error="dead-letter"),
+        Strategy(name="retries", prefetch=1, on_error="retry", retry_delays=[0.5], retry_limit=5),
+    ]
+    outage = Fault("fail", after=0.3, seconds=0.6)
+    comparison = lab.compare(policies, tasks.steady(16, every=0.1, cost=1), workers=2, faults=[outage])
+    gives_up, retries = comparison
+    chart = charts.timeline(comparison)
+    (panel,) = chart.axes
+    assert len(boxes(panel, [colours.INK])) == gives_up.dead_lettered > 0
+    assert len(boxes(panel, [colours.FAILED])) == retries.failed_attempts > 0
+    failed = {attempt.task_id for attempt in retries.facts.attempts if attempt.how == "failed"}
+    assert len(boxes(panel, [colours.REDELIVERED])) == len(failed)
+    assert [period.get_width() for period in panel.patches] == pytest.approx([0.6, 0.6])
+    assert text_problems(chart) == []
+    (period,) = charts.backlog(comparison).axes[0].patches
+    assert period.get_width() == pytest.approx(0.6)
+    assert f"{gives_up.dead_lettered} never finished" in words(
+        charts.comparison_charts(comparison)["Waits"]()
+    )
