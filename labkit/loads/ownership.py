@@ -1,6 +1,6 @@
 """Work out whom the ready messages were waiting for, from each queue's consumers.
 
-A queue is *shared* if it ever delivered to two workers at once. Otherwise, it is the *own queue* of its latest
+A queue is *shared* if two workers ever subscribed to it together. Otherwise, it is the *own queue* of its latest
 consumer, even after that worker has left. A worker that never has company has no own queue, just the queue.
 """
 
@@ -19,7 +19,7 @@ class QueueHistory:
 
     Attributes:
         depths: Its messages in each sample, or None where they are unknown.
-        consumers: Every worker that it delivered to.
+        consumers: Every worker that subscribed to it.
         owners: The one worker that its messages were waiting for in each sample. It is empty unless there was one.
     """
 

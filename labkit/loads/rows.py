@@ -6,6 +6,7 @@ from functools import cached_property
 from typing import Literal
 
 from labkit.loads.curve import Curve, Period, Step, merged, summed
+from labkit.loads.failure_queues import DEAD_LETTERS, RETRY_QUEUES, purpose_of
 from labkit.loads.series import LoadSeries
 
 MAX_QUEUE_ROWS = 4
@@ -70,24 +71,34 @@ class Row:
 
 def queue_rows(runs: Sequence[LoadSeries]) -> list[list[Row]]:
     """Return the same rows for each run. Those of a single run are named after its queues, if it has several."""
-    if len(runs) == 1 and len(runs[0].shared) + len(runs[0].unconsumed) > 1:
+    if len(runs) == 1 and len(_used_queues(runs[0])) > 1:
         return [_named_queue_rows(runs[0])]
     name = "queues" if any(len(run.shared) > 1 for run in runs) else "queue"
     if any(len(queue.consumers) > 1 and not queue.owners for run in runs for queue in run.queues):
         name = f"shared {name}"
-    groups = {
-        ALL_QUEUES: [[] if run.queues else [run.ready] for run in runs],
-        NO_CONSUMER: [list(run.unconsumed.values()) for run in runs],
-        name: [list(run.shared.values()) for run in runs],
-    }
+    groups = {ALL_QUEUES: [[] if run.queues else [run.ready] for run in runs]}
+    for purpose in ("", DEAD_LETTERS, RETRY_QUEUES):
+        unconsumed = [_unconsumed(run, purpose) for run in runs]
+        if any(curve.peak for curves in unconsumed for curve in curves):
+            groups[purpose or NO_CONSUMER] = unconsumed
+    groups[name] = [list(run.shared.values()) for run in runs]
     return [
         [Row(label, "queue", ready=curves[index]) for label, curves in groups.items() if any(curves)]
         for index in range(len(runs))
     ]
 
 
+def _unconsumed(run: LoadSeries, purpose: str) -> list[Curve]:
+    return [curve for name, curve in run.unconsumed.items() if purpose_of(name) == purpose]
+
+
+def _used_queues(run: LoadSeries) -> dict[str, Curve]:
+    """Return the shared queues, and those without a consumer that had messages."""
+    return run.shared | {name: curve for name, curve in run.unconsumed.items() if curve.peak}
+
+
 def _named_queue_rows(run: LoadSeries) -> list[Row]:
-    curves = run.shared | run.unconsumed
+    curves = _used_queues(run)
     roles = {queue.name: ROLES.get(len(queue.consumers), "shared") for queue in run.queues}
     others = _by_load(curves)[MAX_QUEUE_ROWS - 1 :] if len(curves) > MAX_QUEUE_ROWS else []
     named = curves.keys() - others

@@ -9,7 +9,7 @@ channels, and waits at the end until the counts have settled.
 
 import threading
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 
@@ -27,6 +27,7 @@ from labkit.ledger import Kind, Ledger
 from labkit.loads.attribution import Attribution
 from labkit.loads.carryover import Carryover
 from labkit.loads.common_prefix import common_prefix
+from labkit.loads.failure_queues import dead_letter_queues
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
 from labkit.loads.loads import Loads
 from labkit.loads.reconcile import certain_deliveries, expected_loads
@@ -241,7 +242,11 @@ class LoadSampler(threading.Thread):
         channels = self._names.apply(self.carryover.current(self._management.channels()), self._queues)
         self._count_channels({channel.name: channel for channel in channels})
         self._read_age()
-        queues = self._read_queues()
+        # Dead letters are finished tasks, so their queues are listed in the sample but add to none of its totals.
+        listed = self._read_queues(
+            [*self._queues, *sorted(dead_letter_queues(self._ledger) - {*self._queues})]
+        )
+        queues = {name: listed[name] for name in self._queues if name in listed}
         self._count_queues(queues)
         # In a sample, a worker that has reconnected is there, even though an earlier channel of it is closed.
         connected = {running.load.worker for running in self._channel_totals.values() if running.present}
@@ -255,7 +260,7 @@ class LoadSampler(threading.Thread):
             ready,
             unacknowledged,
             api_depth=_depth(queues.values()),
-            queues=_queue_samples(queues, channels),
+            queues=_queue_samples(listed, channels),
         )
         if replicated is None:
             return sample
@@ -270,19 +275,19 @@ class LoadSampler(threading.Thread):
             online=replicated.online,
         )
 
-    def _read_queues(self) -> dict[str, Queue]:
+    def _read_queues(self, names: Sequence[str]) -> dict[str, Queue]:
         """Return the queues that exist, or none if the broker doesn't answer. Several are read with one listing."""
         try:
-            if len(self._queues) <= 1:
-                return {name: self._management.queue(name) for name in self._queues}
-            listed = {queue.name: queue for queue in self._management.queues(common_prefix(self._queues))}
+            if len(names) <= 1:
+                return {name: self._management.queue(name) for name in names}
+            listed = {queue.name: queue for queue in self._management.queues(common_prefix(names))}
         except QueueMissingError:
             listed = {}
         except BrokerError, ManagementError:
             logger.debug("Could not sample the queues", exc_info=True)
             return {}
         self._missing_queues |= self._queue_totals.keys() - listed.keys()
-        return {name: listed[name] for name in self._queues if name in listed}
+        return {name: listed[name] for name in names if name in listed}
 
     def _count_queues(self, queues: Mapping[str, Queue]) -> None:
         for name, queue in queues.items():
@@ -417,7 +422,7 @@ def _queue_load(queue: Queue) -> Load:
 def _queue_samples(queues: Mapping[str, Queue], channels: Iterable[Channel]) -> tuple[QueueSample, ...]:
     consumers: dict[str, set[str]] = {}
     for channel in channels:
-        for name in set(channel.queues).difference(channel.standby):
+        for name in channel.queues:
             consumers.setdefault(name, set()).add(channel.worker)
     return tuple(
         QueueSample(name, _depth([queue]), tuple(sorted(consumers.get(name, ()))))

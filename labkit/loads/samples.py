@@ -19,7 +19,7 @@ class QueueSample(NamedTuple):
     Attributes:
         name: The queue's name.
         depth: Its ``ready`` and ``unacknowledged`` messages, or None if it hasn't reported them.
-        consumers: The workers that it delivers to, which excludes those on standby.
+        consumers: The workers that subscribe to it, including those that wait behind a single active consumer.
     """
 
     name: str

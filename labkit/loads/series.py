@@ -85,7 +85,7 @@ class LoadSeries:
             curve = self._depth_curve(queue.depths[self._skipped :])
             if queue.consumers or not has_consumers:
                 self.shared[queue.name] = curve
-            elif curve.peak:
+            else:
                 self.unconsumed[queue.name] = curve
 
     def load_of(self, worker: str) -> Curve:

@@ -7,6 +7,7 @@ import requests
 from support.waiting import PATIENCE, until
 
 from labkit import charts, tasks
+from labkit.errors import TaskError
 from labkit.ledger import Ledger
 from labkit.loads import Loads, LoadSampler
 from labkit.loads.series import LoadSeries
@@ -86,7 +87,7 @@ def test_a_worker_that_stays_connected_does_not_carry_its_totals_into_the_next_r
             assert (load.delivered, load.acknowledged) == (count, count)
 
 
-def test_each_queue_is_sampled_with_the_workers_that_it_delivers_to(lab):
+def test_each_queue_is_sampled_with_the_workers_that_subscribe_to_it(lab):
     ordered = lab.queue("ordered", arguments={"x-single-active-consumer": True})
     teams = {lab.queue("own"): ["Ada"], lab.queue("both"): ["Ben", "Cleo"], ordered: ["Dev", "Eli"]}
     workers = []
@@ -99,9 +100,29 @@ def test_each_queue_is_sampled_with_the_workers_that_it_delivers_to(lab):
         series = LoadSeries(Loads(samples=list(lab.samples)))
         return {name: curve.values[-1] for name, curve in (series.own | series.shared).items()}
 
-    until(lambda: latest() == {"Ada": 4, "both": 7, "Dev": 2}, "each queue's backlog")
+    until(lambda: latest() == {"Ada": 4, "both": 7, "ordered": 2}, "each queue's backlog")
     workers[3].stop()
-    until(lambda: latest() == {"Ada": 4, "both": 7, "Dev": 0, "Eli": 2}, "the standby to take over")
+    until(
+        lambda: ("Eli",) in [queue.consumers for queue in lab.samples[-1].queues], "the standby to take over"
+    )
+    assert latest().keys() == {"Ada", "both", "ordered"}
+
+
+def test_dead_letters_are_sampled_but_are_no_part_of_the_backlog(lab):
+    def fail(task, fields):
+        raise TaskError("poison")
+
+    queue = lab.queue("tasks")
+    retries = lab.retries(queue, delays=(1,))
+    lab.workers(2, queue, retries=retries, handlers={"dots": fail})
+    lab.publish(queue, tasks.equal(3, cost=0))
+
+    def parked():
+        curve = LoadSeries(Loads(samples=list(lab.samples))).unconsumed.get(retries.parked)
+        return curve and curve.values[-1]
+
+    until(lambda: parked() == 3, "the API to report the parked tasks")
+    assert lab.samples[-1].ready == 0
 
 
 def test_the_number_of_requests_does_not_grow_with_the_queues(lab, monkeypatch):

@@ -52,7 +52,7 @@ def test_a_shared_queue_stays_shared_when_one_worker_is_left():
     assert drawn_at(charts.loads(run).axes[0], 5.5) == [7, 1, None]
 
 
-def test_the_backlog_follows_a_single_active_consumer():
+def test_the_backlog_follows_the_only_consumer():
     run = sampled(Ada=[1, 1, 1, 0, 0, 0], Ben=[0, 0, 0, 1, 1, 1])
     with_queues(run, lambda index: [QueueSample("tasks", Depth(5, 1), ("Ada" if index < 3 else "Ben",))])
     (panel,) = charts.loads(run).axes
@@ -66,6 +66,18 @@ def test_a_queue_without_consumers_is_not_called_shared():
     assert list(baselines(panel))[:2] == ["no consumer", "shared queue"]
     assert drawn_at(panel, 3.5) == [4, 2, 1, 1]
     assert list(baselines(charts.loads(run).axes[0]))[:2] == ["tasks (shared)", "dead (no consumer)"]
+
+
+def test_dead_letters_and_retries_have_rows_of_their_own():
+    def failing(*queues):
+        tasks = QueueSample("tasks", Depth(2, 2), ("Ada", "Ben"))
+        return with_queues(sampled(Ada=[1] * 6, Ben=[1] * 6), lambda _: [tasks, *queues])
+
+    dead = failing(QueueSample("tasks.dead-letters", Depth(4, 0)))
+    retried = failing(QueueSample("tasks.parked", Depth(0, 0)), QueueSample("tasks.wait-500ms", Depth(3, 0)))
+    panels = charts.loads([dead, retried]).axes
+    assert [drawn_at(panel, 3.5)[:3] for panel in panels] == [[4, None, 2], [0, 3, 2]]
+    assert list(baselines(panels[0]))[:2] == ["dead letters", "retry queues"]
 
 
 def test_a_message_that_the_queue_still_reports_as_ready_is_not_counted_twice():
