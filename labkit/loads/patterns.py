@@ -1,13 +1,10 @@
 """Find the patterns in a run's load that the API's numbers prove, however late and however coarse they are."""
 
-from collections.abc import Mapping
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
-from labkit.loads.curve import periods, summed
+from labkit.loads.curve import summed
 from labkit.loads.series import LoadSeries
 
-MIN_MAJORITY = 2.0  # how many times as many tasks must wait in one place for the backlog to be there
-MIN_BACKLOG = 0.5  # tasks that must be waiting on average
 MIN_HEAD_START = 0.25  # of the run
 
 
@@ -37,35 +34,6 @@ def backlog_stayed_in_queue(series: LoadSeries) -> bool:
             waiting += seconds if ready else 0.0
     # For a moment, the queue may still report tasks that the workers have taken.
     return waiting > series.lag.gauges and waiting >= working / 2
-
-
-def backlog_place(series: LoadSeries, slots: Mapping[str, int]) -> Literal["queue", "workers", ""]:
-    """Return where most of the waiting tasks were, or "" if that's unclear. A worker has 1 slot unless it's listed."""
-    if not series.queues:
-        return ""
-    queued = sum(curve.area for curve in series.shared.values())
-    piled = 0.0
-    for name in series.workers:
-        for start, end, load in series.load_of(name).steps:
-            piled += (end - start) * max(load - slots.get(name, 1), 0)
-    if max(queued, piled) <= MIN_BACKLOG * series.duration:
-        return ""
-    if queued >= MIN_MAJORITY * piled:
-        return "queue"
-    return "workers" if piled >= MIN_MAJORITY * queued else ""
-
-
-def mean_gap(series: LoadSeries) -> float | None:
-    """Return the mean difference between the highest and the lowest load; None if two were never known together."""
-    curves = [series.load_of(name) for name in series.workers]
-    gap_seconds = 0.0
-    seconds = 0.0
-    for index, (start, end) in enumerate(periods(series.times)):
-        loads = [load for curve in curves if (load := curve.values[index]) is not None]
-        if len(loads) > 1 and any(loads):
-            gap_seconds += (end - start) * (max(loads) - min(loads))
-            seconds += end - start
-    return gap_seconds / seconds if seconds else None
 
 
 def early_finish(series: LoadSeries) -> EarlyFinish | None:

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from functools import partial
 
-from labkit.base.words import plural
 from labkit.charts.drawing.chart import Chart
 from labkit.charts.drawing.chart_input import ChartInput, with_names
 from labkit.charts.drawing.colours import ALARM
@@ -16,13 +15,12 @@ from labkit.charts.drawing.comparison_frame import (
     nothing_to_compare,
 )
 from labkit.charts.drawing.target import Surface, Target, render
-from labkit.charts.worker_loads import loads_findings, loads_text
-from labkit.charts.worker_loads.worker_totals import WorkerTotals, totals_sentence, totals_title
+from labkit.charts.worker_loads import loads_findings, loads_text, loads_totals
+from labkit.charts.worker_loads.worker_totals import WorkerTotals, totals_sentence
 from labkit.charts.worker_loads.worker_totals_bars import draw_bars
 from labkit.loads.series import LoadSeries
 from labkit.results.comparisons.comparison import Comparison
-from labkit.results.phrases import one_line, quoted
-from labkit.results.run_facts.cost import scaler_interruptions
+from labkit.results.phrases import one_line
 
 
 def comparison_totals(comparison: Comparison, *, compact: bool = False) -> Chart:
@@ -39,7 +37,7 @@ def _draw_finished(comparison: Comparison, target: Target) -> Surface:
     totals = [_finished(run) for run in runs]
     verb = "acknowledged" if all(run.facts.done_word == "acknowledged" for run in runs) else "finished"
     sentence = _description(comparison, totals, verb)
-    chart = framed(comparison, totals_title(totals, verb), sentence, FROM_WORKERS, target)
+    chart = framed(comparison, "Tasks per worker", sentence, FROM_WORKERS, target)
     heading = f"Tasks {verb} by each worker"
     if any(result.done_twice for result in comparison):
         heading += ", including duplicates"
@@ -59,8 +57,9 @@ def draw_totals(comparison: Comparison, caveat: str, target: Target) -> Surface:
     if not any(team.counts for team in totals):
         return nothing_to_compare(target)
     sentence = _description(comparison, totals, "received")
-    title = incomplete if incomplete and from_api else _deliveries_title(totals)
-    chart = framed(comparison, title, sentence, FROM_API if from_api else FROM_WORKERS, target)
+    chart = framed(
+        comparison, loads_totals.PLAIN_TITLE, sentence, FROM_API if from_api else FROM_WORKERS, target
+    )
     if incomplete:
         consequence = "some totals are unknown" if from_api else "they aren't used"
         chart.caveat(f"{incomplete}, so {consequence}.", ALARM)
@@ -84,15 +83,6 @@ def _delivered(run: ChartInput, from_api: bool) -> WorkerTotals:
         for name in run.in_order(run.facts.workers):
             counts[name] = run.facts.deliveries_per_worker[name]
     return WorkerTotals(run, counts)
-
-
-def _deliveries_title(totals: Sequence[WorkerTotals]) -> str:
-    # Such deliveries would pass for shared work.
-    flapping = max((team.run for team in totals), key=lambda run: len(run.facts.once(scaler_interruptions)))
-    if interrupted := len(flapping.facts.once(scaler_interruptions)):
-        deliveries = plural(sum(flapping.facts.deliveries_per_worker.values()), "delivery", "deliveries")
-        return f"With {quoted(flapping.name)}, the scaler interrupted {interrupted:,} of {deliveries}"
-    return totals_title(totals, "received")
 
 
 def _description(comparison: Comparison, totals: Sequence[WorkerTotals], verb: str) -> str:

@@ -11,14 +11,7 @@ from labkit.charts.drawing.look import Look
 from labkit.charts.drawing.text_metrics import names_in, width_of
 from labkit.charts.timelines.team_marks import RUNNING, STARTING
 from labkit.charts.worker_loads.loads_content import NAME_WIDTH, Content
-from labkit.charts.worker_loads.loads_marks import (
-    BRIEF,
-    MIN_EXPLAINED,
-    NO_DATA,
-    READY,
-    REALLY_HELD,
-    end_styles,
-)
+from labkit.charts.worker_loads.loads_marks import BRIEF, NO_DATA, READY, REALLY_HELD, RUN_ENDED
 from labkit.charts.worker_loads.loads_panel import INTERRUPTED, OWN, TEXT_GAP, UNACKED, LoadPanel
 from labkit.charts.worker_loads.loads_scale import MIN_ROW, RowNeed, common_scale, readable_height
 from labkit.charts.worker_loads.loads_text import row_totals
@@ -62,7 +55,7 @@ class Areas:
             RowNeed(top, name.count("\n") + 1) for top, name in zip(tops, self._names, strict=True)
         ]
         self.legend = _styles(content)
-        self.numbers = content.costs()
+        self.numbers: dict[str, list[str]] = {}
         self.min_height = look.line * sum(max(MIN_ROW, need.name_lines) for need in self._needs)
         self.ample_height = 0.0 if compact else readable_height(self._needs, look.line)
         if content.teams:
@@ -119,22 +112,23 @@ def _tops(content: Content) -> list[int]:
 
 def _styles(content: Content) -> list[Style]:
     """Return the styles that the legend has to explain."""
-    rows = [row for index in range(len(content.runs)) for row in content.rows(index)]
+    indexed_rows = [(index, row) for index in range(len(content.runs)) for row in content.rows(index)]
+    rows = [row for _, row in indexed_rows]
     has_outlines = any(run.really_held for run in content.runs)
     unacked = replace(UNACKED, label="unacknowledged (API)") if has_outlines else UNACKED
-    gaps = (content.gaps(index, row) for index in range(len(content.runs)) for row in content.rows(index))
     is_used = {
         unacked: any(row.held for row in rows),
         REALLY_HELD: has_outlines,
         OWN: any(curve.peak for row in rows if row.held for curve in row.ready),
         READY: any(row.total.peak for row in rows if not row.held),
-        BRIEF: any(end - start >= MIN_EXPLAINED for row in rows for start, end in row.brief),
-        NO_DATA: any(gaps),
+        BRIEF: any(content.brief(index, row) for index, row in indexed_rows),
+        NO_DATA: any(content.gaps(index, row) for index, row in indexed_rows),
         RUNNING: bool(content.teams),
         STARTING: any(team.sizes != team.connected for team in content.teams),
         INTERRUPTED: any(team.interruptions for team in content.teams),
+        RUN_ENDED: any(content.ends),
     }
-    return [style for style in is_used if is_used[style]] + end_styles(content.ends, content.stops)
+    return [style for style in is_used if is_used[style]]
 
 
 def _names(rows: Sequence[Row]) -> list[str]:

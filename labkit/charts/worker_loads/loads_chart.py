@@ -1,7 +1,7 @@
 """``loads``: show each worker's load over time, as RabbitMQ's management API reported it.
 
 ``loads_content`` chooses the rows, ``loads_areas`` or ``loads_heatmap`` draws them, and ``loads_figure`` puts the
-panels side by side. The title comes from ``loads_findings`` for one run, and from ``loads_contrast`` for several.
+panels side by side. The title of a single run comes from ``loads_findings``.
 """
 
 from functools import partial
@@ -15,11 +15,10 @@ from labkit.charts.drawing.chart_input import ChartInput, Runs, chart_inputs, ru
 from labkit.charts.drawing.colours import ALARM
 from labkit.charts.drawing.comparison_frame import COMPACT_SIZE, headings_of, inputs_of, missing_label
 from labkit.charts.drawing.look import own_style
-from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.charts.drawing.target import AnyAxes, Surface, Target, render
 from labkit.charts.drawing.text_metrics import shorten
 from labkit.charts.drawing.time_scale import TimeScale
-from labkit.charts.worker_loads import loads_contrast, loads_findings, loads_text, loads_totals
+from labkit.charts.worker_loads import loads_findings, loads_text, loads_totals
 from labkit.charts.worker_loads.comparison_totals import draw_totals, why_no_curves
 from labkit.charts.worker_loads.loads_content import Content
 from labkit.charts.worker_loads.loads_figure import FORMS, LoadChart, draw_on
@@ -32,6 +31,7 @@ from labkit.results.verdict_wording.circumstances import about_text, label_cavea
 
 _Style = Literal["areas", "heatmap"]
 
+PLAIN_TITLE = "Load per worker"
 WORKLOAD_WIDTH = 4.2  # inches
 NOT_SAMPLED = (
     "The management API was not sampled in this run. Start workers with lab.workers(…) or"
@@ -69,7 +69,7 @@ def loads(
 ) -> object:
     """Draw each worker's load over time, in a row of its own below the shared queue. Runs appear side by side.
 
-    A worker's load is its unacknowledged messages, plus the ready messages in any queue that delivers to it alone. The
+    A worker's load is its unacknowledged messages, plus the ready messages in any queue that it has to itself. The
     loads come from RabbitMQ's management API, which lags by up to two seconds, so a run should last at least five
     seconds. Periods without data are hatched.
 
@@ -77,9 +77,9 @@ def loads(
     heat map with one color scale. If a worker used automatic acknowledgement and the lab saw its work, an outline shows
     what it really held.
 
-    If a run had a scaler, the chart also shows when each worker was running, and which tasks were interrupted. If the
-    teams differ, it gives each run's cost and p95 wait. All of that comes from the lab's own record, as do the
-    outlines, the crashes and the end of each run.
+    If a run had a scaler, the chart also shows when each worker was running, and which tasks were interrupted. That
+    comes from the lab's own record, as do the outlines, the crashes and the end of each run. A run that lasted far
+    longer than the others is cut off, with an arrowhead and its full length.
 
     If there is no data over time, the chart says why, and shows the totals instead.
 
@@ -129,21 +129,24 @@ def _draw(runs: Runs | Comparison, given: list[RunLoads], style: str | None, tar
             return draw_totals(runs, why_no_curves(inputs, [run.series for run in given]), target)
         return _totals(given, target)
     sentence = _description(given)
-    title = loads_findings.finding(given[0]) if len(given) == 1 else loads_contrast.title(given)
+    title = loads_findings.finding(given[0]) if len(given) == 1 else PLAIN_TITLE
     size = (COMPACT_WIDTH, COMPACT_MAX_HEIGHT)
-    colors = []
     workload = ""
+    warning = ""
     if isinstance(runs, Comparison):
-        title = f"{label_warning(runs.results)} {title}".lstrip()
+        warning = label_warning(runs.results)
         sentence = " ".join([*label_caveats(runs.results), sentence, f"Workload: {runs.title}."])
         for result in runs.verdict.incomplete:
             sentence += f" “{one_line(result.name)}” is incomplete: {missing_label(result)}."
         size = COMPACT_SIZE
-        colors = run_colors([run.run for run in inputs])
         workload = shorten(about_text(runs.results, "title"), WORKLOAD_WIDTH)
     chart = LoadChart(title, sentence, compact=target.compact, compact_size=size, format=target.format)
     return chart.fill(
-        Content(given), headings_of(runs, inputs), style=style, colors=colors, workload=workload
+        Content(given),
+        headings_of(runs, inputs),
+        style=style,
+        workload=workload,
+        warning=warning,
     )
 
 

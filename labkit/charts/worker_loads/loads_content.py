@@ -9,10 +9,10 @@ from labkit.base.words import duration, plural
 from labkit.charts.drawing.caption import setup_of
 from labkit.charts.drawing.chart import Style
 from labkit.charts.drawing.chart_input import worker_names
+from labkit.charts.drawing.cut_axis import axis_limit
 from labkit.charts.drawing.time_scale import TimeScale
 from labkit.charts.worker_loads import loads_peaks
-from labkit.charts.worker_loads.loads_contrast import teams_differ
-from labkit.charts.worker_loads.loads_findings import peak_load
+from labkit.charts.worker_loads.loads_findings import MIN_RUN, peak_load
 from labkit.charts.worker_loads.loads_run import RunLoads, until
 from labkit.charts.worker_loads.loads_team import Team
 from labkit.loads.curve import Period, merged
@@ -21,6 +21,7 @@ from labkit.results.phrases import factor_text
 
 NAME_WIDTH = 1.6  # inches
 MAX_COLUMNS = 6  # panels side by side
+MIN_BRIEF = 1.5  # seconds; a shorter period of brief tasks is just the API's lag after a worker's last task
 
 
 class Form(Protocol):
@@ -61,6 +62,7 @@ class Content:
     Attributes:
         workers: The workers of all runs.
         queue_rows: For each run, the rows above the workers.
+        lengths: For each run, how long it lasted. An outlier goes on beyond the time axis.
         ends: For each run, where to mark its end, if anywhere.
         stops: For each run, the time until which it is drawn.
         seconds: The length of the time axis.
@@ -73,9 +75,11 @@ class Content:
         self.workers = worker_names([run.run for run in runs], names)
         self.queue_rows = queue_rows([run.series for run in runs])
         self.time_scale = TimeScale(run.facts for run in runs)
-        self.ends = [run.end if len(runs) > 1 else None for run in runs]
-        self.stops = [_stop(run, end) for run, end in zip(runs, self.ends, strict=True)]
-        self.seconds = max(self.stops) or 1.0
+        ends = [run.end if len(runs) > 1 else None for run in runs]
+        self.lengths = [_length(run) if end is None else end for run, end in zip(runs, ends, strict=True)]
+        self.seconds = axis_limit(self.lengths, floor=MIN_RUN) or 1.0
+        self.ends = [None if self.is_cut(index) else end for index, end in enumerate(ends)]
+        self.stops = [min(length, self.seconds) for length in self.lengths]
         for index, run in enumerate(runs):
             # If the API stopped responding, the last sample isn't the end of the run.
             if self.ends[index] is None and (run.run.loads.problem or not run.series.duration):
@@ -83,6 +87,14 @@ class Content:
         self.teams: list[Team] = []
         if any(run.facts.scaling is not None for run in runs):
             self.teams = [Team(run.run, stop) for run, stop in zip(runs, self.stops, strict=True)]
+
+    def is_cut(self, index: int) -> bool:
+        """Return True if this run goes on beyond the time axis."""
+        return self.lengths[index] > self.seconds
+
+    def is_beyond_cut(self, index: int, time: float) -> bool:
+        """Return True if this time is in the part of a run that isn't drawn."""
+        return self.is_cut(index) and time > self.seconds
 
     def rows(self, index: int) -> list[Row]:
         """Return all the rows of one run, from the top."""
@@ -100,21 +112,17 @@ class Content:
         afterward = [] if is_gone else [(run.series.duration, stop)]
         return until(merged([*row.gaps, *afterward]), stop)
 
+    def brief(self, index: int, row: Row) -> list[Period]:
+        """Return the periods to mark in which a worker's tasks came and went between two reports."""
+        return [
+            (start, end) for start, end in until(row.brief, self.stops[index]) if end - start >= MIN_BRIEF
+        ]
+
     def peaks(self) -> dict[str, list[str]]:
         """Return each run's highest load, if there are several runs."""
         if len(self.runs) == 1:
             return {}
         return {"peak load": [_peak_label(run) for run in self.runs]}
-
-    def costs(self) -> dict[str, list[str]]:
-        """Return each run's cost and wait, if the teams differ."""
-        if not teams_differ(self.runs):
-            return {}
-        waits = [run.wait_95 for run in self.runs]
-        return {
-            "worker-seconds": [f"{run.worker_seconds:,.12g}" for run in self.runs],
-            "p95 wait": ["?" if wait is None else duration(wait) for wait in waits],
-        }
 
     def setup(self) -> list[str]:
         """Return the phrases of the caption that describe the runs."""
@@ -133,9 +141,13 @@ class Content:
         source = f"Source: management API, lag up to {lag}"
         if not all(run.series.ready_from_api for run in self.runs if run.series.times):
             source += "; ready from AMQP"
-        if self.costs():
-            return [source, "workers and waits: the lab's record"]
-        return [source, "workers: the lab's record"] if self.teams else [source]
+        phrases = [source]
+        if self.teams:
+            phrases.append("workers: the lab's record")
+        # The title of a single run says this, and an outline shows it.
+        if len(self.runs) > 1 and any(run.automatic and not run.really_held for run in self.runs):
+            phrases.append("the API can't see the load with auto-ack")
+        return phrases
 
 
 def _peak_label(run: RunLoads) -> str:
@@ -144,8 +156,6 @@ def _peak_label(run: RunLoads) -> str:
     return "auto-ack" if run.automatic else loads_peaks.label(peak_load(run))
 
 
-def _stop(run: RunLoads, end: float | None) -> float:
-    if end is not None:
-        return max(end, run.last_report)
+def _length(run: RunLoads) -> float:
     held_until = (steps[-1].end for steps in run.really_held.values() if steps)
     return max([run.series.duration, *held_until])

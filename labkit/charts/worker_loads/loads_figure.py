@@ -9,13 +9,13 @@ from collections.abc import Sequence
 from typing import Any
 
 from matplotlib.axes import Axes
-from matplotlib.collections import LineCollection
-from matplotlib.transforms import ScaledTranslation
 
+from labkit.base.words import duration
 from labkit.charts.drawing.caller_axes import CallerAxes
 from labkit.charts.drawing.caption import SEPARATOR, caption_lines
-from labkit.charts.drawing.chart import PAD, Chart, Size, Style
-from labkit.charts.drawing.colours import GREY, INK
+from labkit.charts.drawing.chart import PAD, Chart, Panel, Size, Style
+from labkit.charts.drawing.colours import ALARM, GREY, INK
+from labkit.charts.drawing.cut_axis import mark_cut
 from labkit.charts.drawing.look import Look
 from labkit.charts.drawing.text_metrics import fit, names_in, width_of
 from labkit.charts.worker_loads.loads_areas import Areas, suits_areas
@@ -32,11 +32,10 @@ LEGEND: dict[str, Any] = {
     "handletextpad": 0.35, "columnspacing": 0.8, "labelspacing": 0.1,
 }  # fmt: skip
 LEGEND_LINE = 1.12  # lines of text
-RULE_WIDTH = 2.5  # points
-RULE_LABEL = "_strategy"
 HEADING_PAD = 0.07
 COLUMN_GAP = 0.14
 LINE_GAP = 0.06
+CUT_LABEL_MARGIN = 0.45  # for the arrowhead, and half of the nearest tick's label
 
 
 class LoadChart(Chart):
@@ -50,8 +49,8 @@ class LoadChart(Chart):
         headings: Sequence[str],
         *,
         style: str | None = None,
-        colors: Sequence[str] = (),
         workload: str = "",
+        warning: str = "",
     ) -> Chart:
         """Draw the runs below these ``headings``, in the given ``style`` or else the one that suits them."""
         self.set_layout_engine("none")
@@ -59,7 +58,7 @@ class LoadChart(Chart):
         form = FORMS[style or _suitable_style(content)](content, look, compact=self.compact)
         # The text beside a compact chart gives the setup.
         caption = content.sources() if self.compact else [workload, *content.setup(), *content.sources()]
-        footer = self._add_footer(form, caption)
+        footer = self._add_footer(form, caption, warning)
         header = LINE_GAP
         if self.get_suptitle():
             lines = self._heading.get_text().count("\n") + 1
@@ -75,21 +74,21 @@ class LoadChart(Chart):
             has_y_axis = index % grid.columns == 0
             _set_time_axis(axes, content, grid.width, 0, look)
             form.draw(axes, index, grid.width, has_y_axis=has_y_axis)
+            _mark_outlier(axes, content, index, grid.width)
             if not has_y_axis:
                 axes.set_yticks([])
             # With fixed positions, matplotlib doesn't measure every tick to place these.
             heading_style = look.tight_text_style(weight=grid.heading_weight)
             axes.set_title(heading, loc="left", y=1, pad=72 * grid.heading_pad, **heading_style)
-            if colors:
-                _underline_heading(axes, colors[index], grid.heading_pad)
             axes.xaxis.set_label_coords(0.5, -0.1)
             axes.yaxis.set_label_coords((PAD / 2 + look.line - grid.left) / grid.width, 0.5)
             self._write_numbers(form.numbers, index, grid, footer)
         self.axes[0].set_ylabel(form.unit, **look.tight_text_style(color=GREY))
         return self
 
-    def _add_panel(self, place: tuple[float, float, float, float]) -> Axes:
-        axes = self.add_axes(place, facecolor="none")
+    def _add_panel(self, place: tuple[float, float, float, float]) -> Panel:
+        axes = Panel(self, place, facecolor="none", look=self.look)
+        self.add_axes(axes)
         axes.spines[:].set_visible(False)
         axes.tick_params(axis="x", length=3, pad=2, labelsize=self.look.size, colors=GREY)
         axes.tick_params(axis="x", labelfontfamily=list(self.look.font))
@@ -106,7 +105,7 @@ class LoadChart(Chart):
             if index % grid.columns == 0:
                 self.text(left - PAD, height, label, ha="right", **style)
 
-    def _add_footer(self, form: Form, caption: Sequence[str]) -> float:
+    def _add_footer(self, form: Form, caption: Sequence[str], warning: str) -> float:
         """Add the legend above the caption, or beside it if both fit on one line, and return their height."""
         look = self.look
         room = self.get_figwidth() - 2 * PAD
@@ -115,13 +114,17 @@ class LoadChart(Chart):
         text_lines = caption_lines(caption, room / look.zoom)
         style = look.tight_text_style(color=GREY, va="bottom", transform=self.dpi_scale_trans)
         bottom = LINE_GAP
-        taken = _legend_width(legend_lines[-1], look) if legend_lines else 0.0
-        if len(text_lines) == 1 and taken + width_of(text_lines[0], look.size) <= room and legend_lines:
+        for text in reversed(fit(warning, room / look.zoom)) if warning else ():
+            self.text(PAD, bottom, text, **{**style, "color": ALARM})
+            bottom += look.line
+        taken = _legend_width(legend_lines[0], look) + 2 * PAD if legend_lines else 0.0
+        if len(text_lines) == len(legend_lines) == 1 and taken + width_of(text_lines[0], look.size) <= room:
             self.text(PAD + room, bottom, text_lines[0], ha="right", **style)
         else:
             for text in reversed(text_lines):
                 self.text(PAD, bottom, text, **style)
                 bottom += look.line
+            bottom += 1.5 * LINE_GAP
         for styles in reversed(legend_lines):
             # An entry without a mark heads the line, and starts where the other lines do.
             indent = (LEGEND["handlelength"] + LEGEND["handletextpad"]) * look.size / 72
@@ -160,17 +163,22 @@ def draw_on(surface: CallerAxes, content: Content, headings: Sequence[str], styl
         width = look.zoom * panel.inches[0] - form.totals_width
         _set_time_axis(panel, content, width, form.totals_width, look)
         form.draw(panel, index, width, has_y_axis=True)
+        _mark_outlier(panel, content, index, width)
     return surface
 
 
-def _underline_heading(axes: Axes, color: str, pad: float) -> None:
-    """Draw a rule in the strategy's color, in the ``pad`` between a panel and its heading."""
-    place = axes.transAxes + ScaledTranslation(0, pad / 4, axes.figure.dpi_scale_trans)
-    rule = LineCollection(
-        [[(0, 1), (1, 1)]], colors=color, linewidth=RULE_WIDTH, transform=place, clip_on=False
-    )
-    rule.set(label=RULE_LABEL, zorder=3)
-    axes.add_collection(rule, autolim=False)
+def _mark_outlier(panel: Panel, content: Content, index: int, width: float) -> None:
+    """If this run goes on beyond the time axis, say for how long, in place of the last ticks."""
+    if not content.is_cut(index):
+        return
+    look = panel.look
+    text = f"until {duration(content.lengths[index] * content.time_scale.factor)}"
+    taken = (width_of(text, look.size, bold=True) + CUT_LABEL_MARGIN * look.zoom) / width
+    ticks = zip(panel.get_xticks(), panel.get_xticklabels(), strict=True)
+    kept = {time: label.get_text() for time, label in ticks if time <= (1 - taken) * content.seconds}
+    panel.set_xticks(list(kept), kept.values())
+    bottom, _ = panel.get_ylim()
+    mark_cut(panel, content.seconds, bottom, text, weight="bold", up=-0.75 * look.line / look.zoom, bbox=None)
 
 
 def _suitable_style(content: Content) -> str:
@@ -200,12 +208,21 @@ def _legend_width(styles: Sequence[Style], look: Look) -> float:
 def _wrapped(headings: Sequence[str], width: float) -> tuple[list[str], str, bool]:
     """Return the headings with line breaks, their font weight, and whether all are whole, which is preferred."""
     for weight, max_lines in (("bold", 2), ("normal", 4)):
-        wrapped = [fit(heading, width, bold=weight == "bold") for heading in headings]
+        wrapped = [_heading_lines(heading, width, bold=weight == "bold") for heading in headings]
         whole = {" ".join(lines): "\n".join(lines) for lines in wrapped if len(lines) <= max_lines}
         if whole.keys() >= set(headings):
             return [whole[heading] for heading in headings], weight, True
     short = names_in(headings, width)
     return [whole.get(heading, other) for heading, other in zip(headings, short, strict=True)], weight, False
+
+
+def _heading_lines(heading: str, width: float, *, bold: bool) -> list[str]:
+    """Wrap a heading, if possible before a remark such as "(3 lost)", so that the remark stays together."""
+    lines = fit(heading, width, bold=bold)
+    name, _, remark = heading.rpartition(" (")
+    if not name or len(lines) == 1:
+        return lines
+    return min([*fit(name, width, bold=bold), *fit(f"({remark}", width, bold=bold)], lines, key=len)
 
 
 class _Grid:
@@ -222,7 +239,7 @@ class _Grid:
             self._tiers = tiers
             self.columns = math.ceil(len(headings) / tiers)
             self.width = (figure_width - self.left - PAD + COLUMN_GAP) / self.columns - COLUMN_GAP
-            room = max(self.width + COLUMN_GAP / 3, 0.1) / look.zoom
+            room = max(self.width, 0.1) / look.zoom
             self.headings, self.heading_weight, are_whole = _wrapped(headings, room)
             if are_whole:
                 break

@@ -101,10 +101,10 @@ def finding(loads: RunLoads) -> str:
     run = loads.run
     series = loads.series
     if run.facts.scaling is not None:
-        return capitalized(scaler_mistake(run) or scaler.team_size(run.facts))
+        return capitalized(_scaler_mistake(run) or scaler.team_size(run.facts))
     if not series.workers:
         return _no_workers(series)
-    if clause := unseen_load(loads):
+    if clause := _unseen_load(loads):
         return clause
     # Unlike the curves, these two findings rest on the totals.
     if _has_totals(run) and (title := _automatic_acks(run, series)):
@@ -114,13 +114,13 @@ def finding(loads: RunLoads) -> str:
     return _backlog_in_queue(loads) or _uneven_load(loads) or _own_backlog(series) or _highest_load(loads)
 
 
-def scaler_mistake(run: ChartInput) -> str:
+def _scaler_mistake(run: ChartInput) -> str:
     """Return what the run's scaler got wrong, as a clause; "" if nothing stands out."""
     mistake = scaling_causes.mistake(run.facts)
     return scaler.kills(run.facts) or (mistake.text() if mistake else "")
 
 
-def unseen_load(loads: RunLoads) -> str:
+def _unseen_load(loads: RunLoads) -> str:
     """Return what the workers really held while the API reported nothing, as a clause, or "" if that is unknown."""
     peaks = {name: loads.held_peak(name) for name in loads.really_held}
     if not peaks or loads.series.worker_peak or not is_drawable(loads.series):
@@ -152,7 +152,9 @@ def description(loads: RunLoads) -> str:
     queues = {f"queue “{called(name)}”": curve for name, curve in series.shared.items()}
     if len(series.queues) == len(queues) == 1:
         queues = {"queue": series.shared[series.queues[0].name]}
-    queues |= {f"unconsumed queue “{called(name)}”": curve for name, curve in series.unconsumed.items()}
+    for name, curve in series.unconsumed.items():
+        if curve.peak:
+            queues[f"unconsumed queue “{called(name)}”"] = curve
     if not series.queues:
         queues = {"sum of all queues": series.ready}
     sentences = [
@@ -169,7 +171,7 @@ def description(loads: RunLoads) -> str:
                 f"The lab's record shows that {holder} really held up to {plural(peak, 'task')}."
             )
     if run.facts.scaling is not None:
-        clauses = [scaler.team_size(run.facts), scaler_mistake(run)]
+        clauses = [scaler.team_size(run.facts), _scaler_mistake(run)]
         sentences[:0] = [f"{capitalized(clause)}." for clause in clauses if clause]
     if not series.workers:
         sentences.append("There is no data for any worker.")

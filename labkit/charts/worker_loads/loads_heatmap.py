@@ -21,12 +21,11 @@ from labkit.charts.timelines.timeline_styles import CROSS
 from labkit.charts.worker_loads.loads_content import MAX_COLUMNS, NAME_WIDTH, Content
 from labkit.charts.worker_loads.loads_marks import (
     BRIEF,
-    MIN_EXPLAINED,
     NO_DATA,
     OUTLINE,
     READY,
     REALLY_HELD,
-    end_styles,
+    RUN_ENDED,
     mark_crosses,
     mark_end,
     outlines,
@@ -94,7 +93,7 @@ class HeatMap:
         self.scale_name = "Unacked + own queue" if has_own else "Unacked messages"
         has_load = any(run.peak for run in content.runs)
         self.legend = [ZERO, *(self._levels if has_load else []), *self._marks()]
-        self.numbers = content.costs() or ({} if compact else content.peaks())
+        self.numbers = {} if compact else content.peaks()
         name_lines = "\n".join([*self._names, *self._queue_names]).splitlines()
         self._queue_pad = (
             TICK_GAP / 2 + width_of(f"{max(self._queue_peaks, default=0):,}", look.size) + TICK_GAP
@@ -107,7 +106,7 @@ class HeatMap:
     def lay_out(self, height: float, width: float) -> None:
         """Fit the rows into this height."""
         line = self._look.line
-        strips = min(self._strips, height / 2)
+        strips = min(self._strips, max(height / 2, height - self.usual_height + self._strips))
         if self._queue_names:
             strips = max(strips, min(height - MAX_ROW * line * self._count, height / 2))
         self._row = (height - strips) / self._count
@@ -126,10 +125,10 @@ class HeatMap:
         for style in (ZERO, *self._levels, STARTING, NO_DATA, BRIEF):
             _fill(axes, boxes[style], style)
         self._frame(axes, index)
-        self._outline_held(axes, self._content.runs[index])
-        self._mark_departures(axes, self._content.runs[index], width)
+        self._outline_held(axes, index)
+        self._mark_departures(axes, index, width)
         if end := self._content.ends[index]:
-            mark_end(axes, end, self._content.stops[index])
+            mark_end(axes, end)
         if has_y_axis:
             self._label_y_axis(axes)
 
@@ -145,19 +144,18 @@ class HeatMap:
         if any(run.disconnects for run in runs):
             departures.append("disconnected")
         cross = Style(" or ".join(departures), TROUBLE, marker=CROSS["marker"])
-        briefs = (end - start for _, row in rows for start, end in row.brief)
         is_used = {
-            replace(READY, label="ready in the queue"): any(self._queue_peaks),
             replace(
                 REALLY_HELD, label=f"really held, up to {self._held_peak:,} (the lab's record)"
             ): self._held_peak,
-            BRIEF: self._has_dots and max(briefs, default=0) >= MIN_EXPLAINED,
+            BRIEF: self._has_dots and any(content.brief(index, row) for index, row in rows),
             NO_DATA: any(content.gaps(index, row) for index, row in rows),
-            ABSENT: any(_has_absences(row) for _, row in rows),
+            ABSENT: any(_has_absences(row, content.stops[index]) for index, row in rows),
             STARTING: any(team.sizes != team.connected for team in content.teams),
             cross: bool(departures),
+            RUN_ENDED: any(content.ends),
         }
-        return [style for style in is_used if is_used[style]] + end_styles(content.ends, content.stops)
+        return [style for style in is_used if is_used[style]]
 
     # --- the workers -------------------------------------------------------------------------
 
@@ -172,7 +170,7 @@ class HeatMap:
                 boxes[style].append((start, end, top, top + 1))
             periods = {NO_DATA: content.gaps(index, row)}
             if self._has_dots:
-                periods[BRIEF] = until(row.brief, stop)
+                periods[BRIEF] = content.brief(index, row)
             if content.teams:
                 periods[STARTING] = content.teams[index].starting(name)
             for style, spans in periods.items():
@@ -191,23 +189,27 @@ class HeatMap:
             LineCollection([border], colors=PALE, linewidth=0.8, clip_on=False), autolim=False
         )
 
-    def _outline_held(self, axes: Axes, run: RunLoads) -> None:
+    def _outline_held(self, axes: Axes, index: int) -> None:
+        run = self._content.runs[index]
         shapes = []
         for bottom, name in enumerate(self._content.workers, 1):
             if name in run.really_held:
-                shapes += outlines(run.really_held[name], bottom - 0.1, -0.8 / max(self._held_peak, 1))
+                steps = steps_until(run.really_held[name], self._content.stops[index])
+                shapes += outlines(steps, bottom - 0.1, -0.8 / max(self._held_peak, 1))
         if shapes:
             width = min(1.3, max(0.4, 10 * self._row))
             lines = PolyCollection(shapes, facecolor="none", edgecolor=INK, linewidth=width, zorder=2)
             lines.set_label(REALLY_HELD.label)
             axes.add_collection(lines, autolim=False)
 
-    def _mark_departures(self, axes: Axes, run: RunLoads, width: float) -> None:
+    def _mark_departures(self, axes: Axes, index: int, width: float) -> None:
+        run = self._content.runs[index]
         smallest, largest = (self._look.line * size for size in CROSS_SIZES)
         size = min(max(self._row, smallest), largest)
         times: defaultdict[str, list[float]] = defaultdict(list)
         for name, time in (*run.crashes, *run.kills, *run.disconnects):
-            times[name].append(min(time, self._content.seconds))
+            if not self._content.is_beyond_cut(index, time):
+                times[name].append(min(time, self._content.seconds))
         points = []
         for top, name in enumerate(self._content.workers):
             points += [
@@ -238,7 +240,7 @@ class HeatMap:
             return
         start = steps[0].start if steps else 0.0
         room = (stop - start) * width / self._content.seconds
-        options = ("empty", "0") if row.ready else ("not used", "n/a")
+        options = ("empty", "0") if row.ready else ("no such queue", "none")
         remark = next((text for text in options if width_of(text, self._look.size) <= room), "")
         if remark and self._strip >= 1.5 * self._look.line:
             text_style = self._look.tight_text_style(color=GREY, ha="center", va="bottom", in_layout=False)
@@ -287,10 +289,17 @@ def _outlier(run: RunLoads) -> list[str]:
     return highest if len(highest) == 1 else []
 
 
-def _has_absences(row: Row) -> bool:
+def _has_absences(row: Row, stop: float) -> bool:
     if row.kind != "worker":
         return False
-    return not row.held or any(curve.absences or curve.begins_at or curve.gone_at for curve in row.held)
+    for curve in row.held:
+        if (
+            curve.begins_at
+            or until(curve.absences, stop)
+            or (curve.gone_at is not None and curve.gone_at < stop)
+        ):
+            return True
+    return not row.held
 
 
 def _worker_names(content: Content) -> list[str]:

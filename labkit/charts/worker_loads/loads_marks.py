@@ -6,12 +6,12 @@ from typing import Any
 
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
-from matplotlib.collections import LineCollection, PolyCollection
+from matplotlib.collections import LineCollection
 from matplotlib.lines import Line2D
 
 from labkit.charts.drawing import colours
 from labkit.charts.drawing.chart import Style
-from labkit.charts.drawing.colours import INK, LIGHT_BLUE, OCHRE, PAPER, SHADE
+from labkit.charts.drawing.colours import INK, LIGHT_BLUE, OCHRE, SHADE
 from labkit.charts.drawing.look import Look
 from labkit.charts.timelines.timeline_styles import CROSS
 from labkit.loads.curve import Step
@@ -20,8 +20,6 @@ Shape = list[tuple[float, float]]
 
 OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
 END_LINE: dict[str, Any] = {"linestyle": (0, (1, 1.2)), "linewidth": 1.6}
-MIN_EXPLAINED = 0.3  # seconds; a shorter period is too narrow to need a legend
-VEIL_OPACITY = 0.65
 
 
 @dataclass(frozen=True)
@@ -32,29 +30,14 @@ class _EndStyle(Style):
 
 READY = Style("ready", LIGHT_BLUE, edge=colours.READY)
 NO_DATA = Style("no data", "none", "///", edge=SHADE)
-BRIEF = Style("brief tasks", "none", "....", edge=OCHRE)
+BRIEF = Style("brief tasks between reports", "none", "....", edge=OCHRE)
 REALLY_HELD = Style("really held (the lab's record)", "none", edge=INK)
 RUN_ENDED = _EndStyle("run ended", INK)
-RUN_ENDED_BEFORE_REPORTS = _EndStyle("run ended (faded: API lag)", INK)
 
 
-def end_styles(ends: Sequence[float | None], stops: Sequence[float]) -> list[Style]:
-    """Return the legend's entry for ``mark_end``, if any run has an end."""
-    delays = [stop - end for end, stop in zip(ends, stops, strict=True) if end]
-    if not delays:
-        return []
-    return [RUN_ENDED_BEFORE_REPORTS if max(delays) >= MIN_EXPLAINED else RUN_ENDED]
-
-
-def mark_end(axes: Axes, time: float, stop: float) -> None:
-    """Draw the line at which a run ended, and fade what the API went on reporting until ``stop``."""
+def mark_end(axes: Axes, time: float) -> None:
+    """Draw the line at which a run ended."""
     bottom, top = axes.get_ylim()
-    if stop > time:
-        late = [(time, bottom), (stop, bottom), (stop, top), (time, top)]
-        veil = PolyCollection(
-            [late], color=PAPER, linewidth=1.5, alpha=VEIL_OPACITY, zorder=2.4, clip_on=False
-        )
-        axes.add_collection(veil, autolim=False)
     line = LineCollection([[(time, bottom), (time, top)]], colors=INK, label=RUN_ENDED.label, **END_LINE)
     line.set(zorder=2.5, clip_on=False)
     axes.add_collection(line, autolim=False)

@@ -79,7 +79,7 @@ class LoadPanel:
             if not row.held and not row.ready:
                 self._remark(band, (0, stop), [] if gaps else self._words_for_missing(row), style="italic")
                 continue
-            shapes[BRIEF] += self._boxes(band, until(row.brief, stop), BRIEF_HEIGHT)
+            shapes[BRIEF] += self._boxes(band, self._content.brief(self._index, row), BRIEF_HEIGHT)
             shapes[UNACKED] += self._areas(band, row.unacknowledged.steps)
             if any(curve.peak for curve in row.ready):
                 shapes[OWN if row.held else READY] += self._areas(band, row.total.steps)
@@ -102,7 +102,7 @@ class LoadPanel:
         if self._team is not None:
             self._draw_team(self._team, self._rows)
         if end := self._content.ends[self._index]:
-            mark_end(self._axes, end, stop)
+            mark_end(self._axes, end)
 
     def _outline_held(self, row: Row, band: Band) -> None:
         """Outline what a worker with automatic acknowledgement really held, above the API's zero."""
@@ -166,6 +166,7 @@ class LoadPanel:
 
     def _mark_interruptions(self, band: Band, times: Iterable[float]) -> None:
         size = CROSS_SIZE * self._look.line
+        times = [time for time in times if not self._content.is_beyond_cut(self._index, time)]
         shown = spaced(times, CROSS_DISTANCE * size * self._seconds_per_inch)
         height = (band.base + min(band.height - TEXT_GAP, 2 * self._look.line) / 2) / self._scale.unit
         mark_crosses(self._axes, [(time, height) for time in shown], size, self._look)
@@ -183,7 +184,9 @@ class LoadPanel:
 
     def _words_for_missing(self, row: Row) -> list[str]:
         """Return what to write in a row for which this run has no curve."""
-        if self._team is None or not self._team.is_scaled or row.kind == "queue":
+        if row.kind == "queue":
+            return ["no such queue", "none"]
+        if self._team is None or not self._team.is_scaled:
             return ["n/a"]
         return [] if self._team.starting(row.name) else ["not started", "n/a"]
 
@@ -204,7 +207,9 @@ class LoadPanel:
     def _areas(self, band: Band, steps: Iterable[Step]) -> list[Shape]:
         """Return a polygon for each stretch of steps above zero."""
         unit = band.unit / self._scale.unit
-        return outlines(steps, self._y(band, 0), unit, MIN_THICKNESS / self._scale.unit)
+        return outlines(
+            steps_until(steps, self._stop), self._y(band, 0), unit, MIN_THICKNESS / self._scale.unit
+        )
 
     def _add_lines(self, lines: Sequence[Shape], **style: Any) -> None:
         collection = LineCollection(lines, clip_on=False, **{"colors": GREY, **style})
@@ -220,9 +225,7 @@ class LoadPanel:
                 self._label_held(row, band)
                 return
         zero = _words_for_zero(self._run, row)
-        # The line at the end of the run mustn't cross a label.
-        end = self._content.ends[self._index] or self._stop
-        steps = sorted(steps_until(row.certain_steps, end), key=lambda step: step.start - step.end)
+        steps = sorted(steps_until(row.certain_steps, self._stop), key=lambda step: step.start - step.end)
         peak = next((step for step in steps if 0 < step.value == row.total.peak), None)
         # Without a number on the peak, a lower one would be mistaken for it.
         has_numbers = peak is not None and self._number(row, band, peak) and self._is_wide
@@ -240,7 +243,7 @@ class LoadPanel:
 
     def _label_held(self, row: Row, band: Band) -> None:
         """Say what the API reported, and number the steps of the outline above it."""
-        steps = [step for step in self._run.really_held[row.name] if step.value]
+        steps = [step for step in steps_until(self._run.really_held[row.name], self._stop) if step.value]
         line = self._look.line
         tall = merged((step.start, step.end) for step in steps if step.value * band.unit >= 1.3 * line)
         zeros = [step for step in row.complete.steps if not step.value]
@@ -263,7 +266,7 @@ class LoadPanel:
         absences = until(curve.absences, self._stop) if self._team is None else []
         for period in [(0.0, curve.begins_at), *absences]:
             self._remark(band, period, ["not connected", "absent"], style="italic")
-        if curve.gone_at is None:
+        if curve.gone_at is None or self._content.is_beyond_cut(self._index, curve.gone_at):
             return
         has_stopped = row.name in self._run.stopped
         words = ["stopped"] if has_stopped else ["✕ disconnected", "✕ gone"]

@@ -28,11 +28,11 @@ def in_range(peak: Peak) -> str:
     return f"between {peak.at_least:,} and {peak.at_most:,} tasks"
 
 
-def of_workers(peak: Peak, is_whole: bool, where: str = "") -> str:
+def of_workers(peak: Peak, is_whole: bool) -> str:
     """Return a title about the highest load of any worker, or only its unacknowledged part unless it ``is_whole``."""
     if not peak.at_least:
         return NOTHING_HELD
     if peak.is_exact:
         tasks = plural(peak.at_least, "task" if is_whole else "unacknowledged task")
-        return f"No worker held more than {tasks} at a time{where}"
-    return f"The highest load on one worker{where} was {in_range(peak) if is_whole else amount(peak, 'task')}"
+        return f"No worker held more than {tasks} at a time"
+    return f"The highest load on one worker was {in_range(peak) if is_whole else amount(peak, 'task')}"

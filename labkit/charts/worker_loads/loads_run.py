@@ -1,5 +1,6 @@
 """Gather what a load chart shows of one run: the API's numbers, and what only the lab's record knows."""
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from functools import cached_property
@@ -12,7 +13,6 @@ from labkit.ledger.evidence import Evidence
 from labkit.loads.curve import Period, Step
 from labkit.loads.rows import Row, worker_row
 from labkit.loads.series import LoadSeries
-from labkit.results.run_facts import cost
 
 
 class RunLoads:
@@ -70,12 +70,6 @@ class RunLoads:
         return self.run.history.end
 
     @cached_property
-    def last_report(self) -> float:
-        """When the last number above zero ends. The API lags, so that can be after the ``end``."""
-        curves = [self.series.ready, *(row.total for row in self.rows.values())]
-        return max((step.end for curve in curves for step in curve.steps if step.value), default=0.0)
-
-    @cached_property
     def crashes(self) -> list[tuple[str, float]]:
         """The worker and the time of each crash in the record."""
         return self.run.history.crashes
@@ -93,8 +87,7 @@ class RunLoads:
     @cached_property
     def stopped(self) -> set[str]:
         """The workers that closed their connections themselves, and therefore don't get the mark of a crash."""
-        history = self.run.history
-        return {worker for worker, _ in history.left_before(history.end)} - dict(self.crashes).keys()
+        return {worker for worker, _ in self.run.history.left_before(math.inf)} - dict(self.crashes).keys()
 
     @cached_property
     def disconnects(self) -> list[tuple[str, float]]:
@@ -103,19 +96,6 @@ class RunLoads:
         curves = self.series.workers.items()
         gone = [(name, curve.gone_at) for name, curve in curves if curve.gone_at is not None]
         return [(name, time) for name, time in gone if name not in explained]
-
-    @property
-    def worker_seconds(self) -> float:
-        """The run's cost, in the workload's own time, rounded as the chart shows it."""
-        seconds = self.facts.once(cost.worker_seconds) * self.facts.conditions.speed_up
-        return round(seconds, 0 if seconds >= 10 else 1)
-
-    @cached_property
-    def wait_95(self) -> float | None:
-        """The p95 wait in the workload's own time, or None if the record doesn't show it."""
-        if not self.facts.attempts or not self.facts.waits_are_known:
-            return None
-        return self.facts.times.waits().p95 * self.facts.conditions.speed_up
 
 
 def until(periods: Iterable[Period], stop: float) -> list[Period]:

@@ -4,14 +4,14 @@ from collections.abc import Mapping, Sequence
 
 from matplotlib.lines import Line2D
 
-from labkit.charts.drawing.chart import NAME_WIDTH, PAD, WIDTH, Chart, Format, Panel, Style
+from labkit.charts.drawing.chart import NAME_WIDTH, Chart, Format, Panel, Style
 from labkit.charts.drawing.chart_input import ChartInput, run_names, with_names
 from labkit.charts.drawing.colours import DONE, GREY, INK, NEUTRAL, REDELIVERED, UNACKNOWLEDGED
-from labkit.charts.drawing.text_metrics import LARGE, fit
 from labkit.charts.worker_loads import loads_text
 from labkit.charts.worker_loads.loads_text import count_prefix, is_unknown, loads_of
 from labkit.loads import Load
 
+PLAIN_TITLE = "Deliveries per worker"
 STYLES = {
     "delivered": Style("delivered", NEUTRAL),
     "acknowledged": Style("acknowledged", DONE, ".."),
@@ -24,16 +24,15 @@ MOST_IN_COLUMN = 16  # workers below each other, if they have one bar each
 
 
 def titled_chart(given: list[ChartInput], format: Format) -> Chart:
-    """Return an empty chart with the totals in its title and its description."""
+    """Return an empty chart with the totals in its description, and for a single run, in its title."""
     if len(given) == 1:
         return Chart(loads_text.title(given[0]), loads_text.sentence(given[0]), format=format)
-    title, _ = _headings(given)
-    return Chart(title, " ".join(with_names(given, map(loads_text.sentence, given))), format=format)
+    return Chart(PLAIN_TITLE, " ".join(with_names(given, map(loads_text.sentence, given))), format=format)
 
 
 def draw(chart: Chart, given: list[ChartInput]) -> float:
     """Draw each worker's totals, all on one scale, and return the height that the bars need, in inches."""
-    heads = _headings(given)[1] if len(given) > 1 else [""]
+    heads = run_names(given) if len(given) > 1 else [""]
     every = [load for run in given for load in loads_of(run)]
     most = max(load.delivered for load in every)
     used = [what for what in STYLES if what == "delivered" or any(getattr(load, what) for load in every)]
@@ -67,20 +66,6 @@ def draw(chart: Chart, given: list[ChartInput]) -> float:
         note = Line2D([], [], linestyle="", label=counted)
         chart.key([STYLES["delivered"], Style("/ acknowledged", DONE, ".."), note])
     return sum(lines) * (BAR_HEIGHT if low else len(used) * BAR_HEIGHT + WORKER_GAP)
-
-
-def _headings(runs: list[ChartInput]) -> tuple[str, list[str]]:
-    """Return the title of several runs, and a heading for each."""
-    names, titles = run_names(runs), [loads_text.title(run) for run in runs]
-    if incomplete := next(filter(None, map(loads_text.incomplete_counters, runs)), ""):
-        return incomplete, names
-    if len(set(titles)) == 1:
-        title = f"{titles[0]} in {'both runs' if len(runs) == 2 else 'every run'}"
-    else:
-        title = "; ".join(f"{finding} with “{name}”" for name, finding in zip(names, titles, strict=True))
-    if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) <= 2:
-        return title, names
-    return f"Deliveries per worker in {len(runs)} runs, on the same scale", with_names(runs, titles)
 
 
 def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str], run: ChartInput) -> None:

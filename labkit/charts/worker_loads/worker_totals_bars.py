@@ -9,8 +9,9 @@ from matplotlib.collections import PolyCollection
 
 from labkit.charts.drawing.chart import LABEL_GAP, Chart, Panel, Style
 from labkit.charts.drawing.chart_input import value_range, worker_names
-from labkit.charts.drawing.colours import ALARM, GREY, INK, PALE, PAPER, TROUBLE
+from labkit.charts.drawing.colours import ALARM, GREY, INK, PALE, PAPER, TROUBLE, ink_on
 from labkit.charts.drawing.comparison_frame import TWO_LINES, missing_label, row_names
+from labkit.charts.drawing.cut_axis import axis_limit, mark_cut
 from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.charts.drawing.text_metrics import SMALL, names_in, width_of
 from labkit.charts.worker_loads.worker_totals import WorkerTotals, shared_speeds
@@ -37,11 +38,13 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
     speeds = shared_speeds(totals)
     workers = worker_names([team.run for team in totals], [team.counts for team in totals])
     workers.sort(key=lambda name: -speeds.get(name, 0.0))
-    top = max([1, *(count for team in totals for count in team.known.values())])
+    peaks = [max(team.known.values(), default=0) for team in totals]
+    top = max(axis_limit(peaks), 1)
     names = row_names(comparison, TWO_LINES, compact=chart.compact)
     room = chart.width - SIDE_MARGINS - _widest(names)
     missing = ["" if result.complete else missing_label(result) for result in comparison]
-    has_numbers = BAR_SHARE * (room - _widest(missing)) / len(workers) >= width_of(f"{top:,}") + LABEL_GAP / 2
+    number_width = width_of(f"{max(peaks):,}") + LABEL_GAP / 2
+    has_numbers = BAR_SHARE * (room - _widest(missing)) / len(workers) >= number_width
     ranges = ["" if has_numbers else _range(team) for team in totals]
     notes_width = _widest([*missing, *ranges])
     place_width = (room - notes_width) / len(workers)
@@ -56,7 +59,7 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
     panel.spines[:].set_visible(False)
     panel.name_rows([floor + top / 2 for floor in floors], names, linespacing=1.0)
     label = _name_workers(panel, workers, speeds, place_width)
-    panel.head(heading, room, fontsize=SMALL)
+    panel.head(heading, room, fontsize=SMALL, weight="normal")
     panel.foot(label, room)
     is_tight = chart.compact or len(totals) > MAX_ROOMY_ROWS
     min_row_height = MIN_ROW_HEIGHT if is_tight else ROOMY_ROW_HEIGHT
@@ -67,10 +70,12 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
     middles = {name: place + 0.5 for place, name in enumerate(workers)}
     colors = run_colors([result.run for result in comparison])
     for row, (team, floor) in enumerate(zip(totals, floors, strict=True)):
-        _draw_row(panel, team, middles, floor, half_width, colors[row])
+        _draw_row(panel, team, middles, floor, top, half_width, colors[row])
         if has_numbers:
             for name, count in team.counts.items():
-                _write_count(panel, count, middles[name], floor, NUMBER_HEIGHT * tasks_per_inch)
+                _write_count(
+                    panel, count, middles[name], floor, top, NUMBER_HEIGHT * tasks_per_inch, colors[row]
+                )
         if team.deaths:
             # Beside the bar, the cross doesn't cover the number.
             places = [middles[name] + (half_width if has_numbers else 0) for name in team.deaths]
@@ -137,27 +142,37 @@ def _draw_row(
     team: WorkerTotals,
     middles: Mapping[str, float],
     floor: float,
+    top: float,
     half_width: float,
     color: str,
 ) -> None:
-    """Draw a run's bars on a line, which is missing where the run didn't have the worker."""
+    """Draw a run's bars on a line, which is missing where the run didn't have the worker. No bar exceeds ``top``."""
     bars = []
     for name, count in team.known.items():
         left = middles[name] - half_width
         right = middles[name] + half_width
-        bars.append([(left, floor), (left, floor + count), (right, floor + count), (right, floor)])
+        end = floor + min(count, top)
+        bars.append([(left, floor), (left, end), (right, end), (right, floor)])
+        if count > top:
+            mark_cut(panel, middles[name], end, axis="y")
     panel.add_collection(PolyCollection(bars, facecolors=color, linewidths=0), autolim=False)
     starts = [middles[name] - 0.5 for name in team.counts]
     ends = [start + 1 for start in starts]
     panel.hlines([floor] * len(starts), starts, ends, GREY, linewidth=1, clip_on=False)
 
 
-def _write_count(panel: Panel, count: int | None, middle: float, floor: float, text_height: float) -> None:
-    """Write a count into the top of its bar, or above a bar that is too short."""
+def _write_count(
+    panel: Panel, count: int | None, middle: float, floor: float, top: float, text_height: float, color: str
+) -> None:
+    """Write a count into the top of its bar, which has this ``color``, or above a bar that is too short."""
     text = "?" if count is None else f"{count:,}"
     height = count or 0
+    if height > top:
+        # The arrowhead takes the top of the bar.
+        height = max(top - text_height / 2, text_height)
     if height >= text_height:
-        panel.write(middle, floor + height - text_height / 2, text, ha="center", color=PAPER)
+        ink = PAPER if color == INK else ink_on(color)
+        panel.write(middle, floor + height - text_height / 2, text, ha="center", color=ink)
     else:
         panel.write(middle, floor + height + text_height / 2, text, ha="center", color=INK)
 

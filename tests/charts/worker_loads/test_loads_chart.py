@@ -15,7 +15,6 @@ from support.loads.sampled_runs import (
     no_limit,
     prefetch_one,
     sampled,
-    swamped,
 )
 from support.results.stories import story
 
@@ -66,17 +65,7 @@ def test_every_worker_of_a_single_run_has_its_total(delivered):
             lambda: sampled(Ada=[5, 5, 5, 5, 5, 5], Ben=[1, 0, 0, 0, 0, 1]),
             "Tasks piled up at Ada while Ben had none",
         ),
-        (
-            lambda: [no_limit(), prefetch_one()],
-            "Tasks waited in the queue with “prefetch 1”, but piled up at the workers with “no limit”",
-        ),
-        (
-            lambda: [sampled("even", Ada=[4] * 6, Ben=[4] * 6), swamped()],
-            "Tasks piled up at Ada with “random”, while “even” spread them more evenly",
-        ),
-        (lambda: [no_limit(), no_limit()], "In both runs, tasks piled up at the workers"),
-        (lambda: [prefetch_one()] * 3, "In every run, most waiting tasks stayed in the queue"),
-        (lambda: [sampled(Ada=[1] * 6)] * 2, "No worker held more than 1 task at a time in either run"),
+        (lambda: [no_limit(), prefetch_one()], "Load per worker"),
         (lambda: sampled(Ada=[3] * 6, Ben=[2] * 6), "No worker held more than 3 tasks at a time"),
         (lambda: sampled(Ada=[1] * 6), "Ada held up to 1 task at a time"),
         (lambda: sampled(Ada=[0] * 6), "RabbitMQ never reported a worker holding a task"),
@@ -109,6 +98,13 @@ def test_a_worker_whose_tasks_the_api_missed_is_not_shown_as_idle():
     assert labels(chart.axes[0], "Ben") == ["56 delivered"]
     assert list(heights(chart.axes[0], BRIEF, 4.5)) == ["Ben"]
     assert "Ben" not in chart.title
+
+
+def test_a_sliver_of_brief_tasks_gets_neither_a_mark_nor_a_legend_entry():
+    run = with_brief_tasks(sampled(Ada=[7] * 8, Ben=[1] * 4 + [0] + [1] * 3), "Ben", 7)
+    assert LoadSeries(run.loads, 0).workers["Ben"].brief
+    chart = charts.loads(run)
+    assert BRIEF.label not in [*words(chart), *(drawn.get_label() for drawn in chart.axes[0].collections)]
 
 
 def test_a_prefetch_limit_makes_a_missed_peak_exact():

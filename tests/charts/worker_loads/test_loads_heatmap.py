@@ -1,4 +1,4 @@
-"""The load chart of a large team is a heat map with the API's numbers, and its title is true of them."""
+"""The load chart of a large team is a heat map with the API's numbers."""
 
 import re
 from itertools import pairwise
@@ -7,24 +7,18 @@ import pandas
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from matplotlib.colors import to_hex
 from matplotlib.figure import Figure
 from support.charts.chart_text import text_problems, words
 from support.charts.color_vision import contrast, worst_distance
 from support.charts.load_picture import cells_at, drawn_at, is_heat_map, strip_at
 from support.loads.sampled_runs import GONE, SILENT, crowd, no_limit, prefetch_one, sampled
 from support.results.generated_comparisons import SIZES, generated
-from support.results.made_up_shifts import Turn, returning, scaled_run
+from support.results.made_up_shifts import returning
 from support.results.simulated_runs import simulated, workload
 
 from labkit import charts
 from labkit.charts.drawing import colours
-from labkit.charts.drawing.comparison_frame import inputs_of
-from labkit.charts.drawing.strategy_lines import run_colors
-from labkit.charts.worker_loads import loads_contrast
-from labkit.charts.worker_loads.loads_figure import RULE_LABEL
 from labkit.charts.worker_loads.loads_marks import REALLY_HELD, RUN_ENDED
-from labkit.charts.worker_loads.loads_run import RunLoads
 from labkit.errors import UsageError
 from labkit.loads.levels import DARK_SHADES, MAX_LEVELS, SHADES, level_labels, level_limits, level_of
 from labkit.results.comparisons.comparison import Comparison
@@ -179,19 +173,6 @@ def test_a_heat_map_keeps_the_apis_zero_below_the_outlines():
     assert {int(outline[0, 1]) for outline in shapes(panel, REALLY_HELD)} == set(range(8))
 
 
-def test_a_heading_has_its_strategys_color():
-    comparison = generated(1, 5, 2)
-    rules = [
-        line
-        for panel in charts.loads(comparison).axes
-        for line in panel.collections
-        if line.get_label() == RULE_LABEL
-    ]
-    assert [to_hex(rule.get_color()[0]) for rule in rules] == run_colors(
-        [result.run for result in comparison]
-    )
-
-
 def test_the_caption_has_the_speeds_the_latency_and_the_faults():
     about = {"latency": 0.025, "faults": [{"what": "crash", "worker": "worker-2", "after": 3}]}
     result = simulated("a", workload(*[2.0] * 12), 3, speeds=[2, 1, 0.25], about=about)
@@ -201,42 +182,39 @@ def test_the_caption_has_the_speeds_the_latency_and_the_faults():
     )
 
 
-def test_the_title_of_teams_that_differ_weighs_the_cost_against_the_wait():
-    scaled = scaled_run([Turn(1, 4, task=1, done=8), Turn(2, 4, task=2, done=8)], "scaled")
-    fixed = scaled_run(
-        [Turn(1, 1, task=1, done=5), Turn(2, 1, task=2, done=5), Turn(3, 1), Turn(4, 1)], "large"
+def lasting(*seconds, **options):
+    """Return a comparison whose runs take this long, with two busy workers each."""
+    return Comparison(
+        tuple(simulated(f"{length} s", workload(*[1.0] * 2 * length), 2, **options) for length in seconds)
     )
-    chart = charts.loads([fixed, scaled])
-    assert re.findall(r"\b[\d.]+", chart.title) == ["50", "4.0", "1.0"]
-    assert {"10", "20", "4.0 s", "1.0 s"} <= set(words(chart))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(25))
-def test_a_title_names_only_runs_whose_samples_bear_it_out(seed):
-    drawn = generated(seed, 2 + seed % 5, 2 + seed % 7)
-    comparison = Comparison(tuple(result for result in drawn if "auto-ack" not in result.name))
-    title = loads_contrast.title([RunLoads(run) for run in inputs_of(comparison)])
-    queued = {}
-    piled = {}
-    gaps = {}
-    for result in comparison:
-        samples = result.run.loads.to_dataframe().dropna(subset="unacknowledged").groupby("seconds")
-        queued[result.name] = samples.ready.max().sum()
-        piled[result.name] = samples.unacknowledged.agg(lambda loads: (loads - 1).clip(lower=0).sum()).sum()
-        highest = samples.unacknowledged.max()
-        gaps[result.name] = (highest - samples.unacknowledged.min())[highest > 0].mean()
-    if match := re.fullmatch("Tasks waited in the queue with (.*), but piled up at the workers (.*)", title):
-        in_queue, at_workers = (re.findall("“(.*?)”", part) for part in match.groups())
-        assert all(queued[name] > piled[name] for name in in_queue)
-        assert all(piled[name] > queued[name] for name in at_workers or piled.keys() - in_queue)
-    elif "more evenly" in title:
-        worst, best = re.findall("“(.*?)”", title)
-        assert gaps[worst] == max(gaps.values()) > gaps[best] == min(gaps.values())
-    elif "piled up" in title:
-        assert all(piled[name] > queued[name] for name in piled)
-    else:
-        assert "“" not in title
+def arrowheads(panel):
+    return [line.get_xdata()[0] for line in panel.lines if line.get_marker() == ">"]
+
+
+@pytest.mark.parametrize("style", ["areas", "heatmap"])
+def test_a_run_that_takes_far_longer_is_cut_off_and_says_how_long_it_took(style):
+    chart = charts.loads(lasting(6, 8, 50), style=style)
+    limit = chart.axes[0].get_xlim()[1]
+    assert 8 < limit < 25
+    assert [arrowheads(panel) for panel in chart.axes] == [[], [], [limit]]
+    assert [len(shapes(panel, RUN_ENDED)) for panel in chart.axes] == [1, 1, 0]
+    paths = [path for drawn in chart.axes[2].collections for path in drawn.get_paths()]
+    assert max(path.vertices[:, 0].max() for path in paths) == pytest.approx(limit)
+    assert any("50" in text.get_text() for text in chart.axes[2].texts)
+    assert text_problems(chart) == []
+
+
+def test_the_cut_is_marked_on_the_callers_axes_too():
+    panels = charts.loads(lasting(6, 8, 50), ax=Figure(figsize=(10, 4)).subplots(1, 3))
+    assert [len(arrowheads(panel)) for panel in panels] == [0, 0, 1]
+
+
+def test_a_crash_beyond_the_cut_is_not_moved_onto_the_axis():
+    runs = [sampled(Ada=[1] * 6, Ben=[1] * 6)] * 2 + [sampled(Ada=[1] * 50, Ben=[1] * 40 + [GONE] * 10)]
+    assert [line.get_marker() for line in charts.loads(runs, style="heatmap").axes[2].lines] == [">"]
+    assert not any("✕" in word for word in words(charts.loads(runs, style="areas")))
 
 
 @settings(max_examples=200, derandomize=True, deadline=None)

@@ -54,25 +54,15 @@ def test_after_a_crash_finished_tasks_and_deliveries_have_different_charts():
     delivered = charts.loads(Comparison(unsampled))
     expected = [fastest_first(result, result.facts.deliveries_per_worker) for result in crash]
     assert bar_heights(delivered) == expected != bar_heights(finished)
-    assert "Deliveries" in delivered.axes[0].get_title("left")
+    assert (finished.title, delivered.title) == ("Tasks per worker", "Deliveries per worker")
     assert "Source: the workers' own records" in " ".join(words(delivered))
 
 
-@pytest.mark.parametrize(
-    ("counts", "speeds", "parts"),
-    [
-        ((4, 4, 4), None, ["every strategy"]),
-        ((12, 0, 0), None, ["“b”", "all 12"]),
-        ((6, 6, 0, 0), None, ["“b”", "2 of 4"]),
-        ((9, 3), None, ["“a”", "“b”", "3 times"]),
-        ((7, 5), None, ["40%"]),
-        ((5, 5, 2), [2, 2, 1], ["fastest", "2.5 times"]),
-    ],
-)
-def test_the_title_has_the_numbers_of_the_most_uneven_strategy(counts, speeds, parts):
-    options = {"speeds": speeds, "about": {"speeds": {}}} if speeds else {}
-    for number, speed in enumerate(speeds or (), start=1):
-        options["about"]["speeds"][f"worker-{number}"] = speed
-    even = dealt("a", *[12 // len(counts)] * len(counts), **options)
-    title = tasks_per_worker(Comparison((even, dealt("b", *counts, **options)))).title
-    assert all(part in title for part in parts), title
+def test_one_swamped_worker_is_cut_off_and_keeps_its_number():
+    chart = tasks_per_worker(
+        Comparison((dealt("a", *[5] * 6), dealt("b", *[5] * 6), dealt("c", 30, *[0] * 5)))
+    )
+    even, _, swamped = bar_heights(chart)
+    assert even == [5] * 6 and 5 < swamped[0] < 15
+    assert [line.get_marker() for line in chart.axes[0].lines] == ["^"]
+    assert "30" in words(chart)

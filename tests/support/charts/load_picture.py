@@ -4,8 +4,7 @@ import itertools
 
 from matplotlib.collections import PathCollection, PolyCollection
 
-from labkit.charts.worker_loads.loads_figure import RULE_LABEL
-from labkit.charts.worker_loads.loads_marks import NO_DATA, READY
+from labkit.charts.worker_loads.loads_marks import BRIEF, NO_DATA, READY
 from labkit.charts.worker_loads.loads_panel import OWN, UNACKED
 
 NOTEBOOK_WIDTH = 848  # pixels that JupyterLab gives a chart at 1280 by 720, with the file browser open
@@ -15,7 +14,7 @@ def baselines(panel):
     """Return each row's baseline by its name, from the top."""
     labeled = panel if panel.get_yticklabels(minor=True) else panel.figure.axes[0]
     names = [label.get_text().replace("\n", " ") for label in labeled.get_yticklabels(minor=True)]
-    y_axes = [lines for lines in labeled.collections if lines.get_label() != RULE_LABEL][-1].get_segments()
+    y_axes = labeled.collections[-1].get_segments()
     return {name: bottom[1] for name, (bottom, _) in zip(names, y_axes, strict=True)}
 
 
@@ -60,7 +59,7 @@ def cells_at(panel, second):
     """Return the legend's label for each worker's cell of a heat map at this time, from the top; None if it's blank."""
     cells = [None] * round(panel.get_ylim()[0])
     for boxes in panel.collections:
-        if isinstance(boxes, PathCollection) and boxes.get_label() != "brief tasks":
+        if isinstance(boxes, PathCollection) and boxes.get_label() != BRIEF.label:
             for (start, top), _, (end, _), *_ in boxes.get_paths()[0].vertices.reshape(-1, 5, 2):
                 if start <= second < end and top >= 0:
                     cells[int(top)] = boxes.get_label()
