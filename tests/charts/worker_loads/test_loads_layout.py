@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from matplotlib.colors import to_hex
 from matplotlib.figure import Figure
+from support.charts.chart_text import words
 from support.charts.load_picture import axes_share, baselines, drawn_at, labels, row_of, task_pixels
 from support.loads.sampled_runs import automatic, crash, crowd, no_limit, prefetch_one, sampled, swamped
 
