@@ -22,6 +22,7 @@ from labkit.charts.worker_loads.loads_marks import REALLY_HELD, RUN_ENDED
 from labkit.errors import UsageError
 from labkit.loads.levels import DARK_SHADES, MAX_LEVELS, SHADES, level_labels, level_limits, level_of
 from labkit.results.comparisons.comparison import Comparison
+from labkit.results.verdict_wording.circumstances import label_warning
 
 
 def covers(label, load):
@@ -204,6 +205,15 @@ def test_a_run_that_takes_far_longer_is_cut_off_and_says_how_long_it_took(style)
     assert max(path.vertices[:, 0].max() for path in paths) == pytest.approx(limit)
     assert any("50" in text.get_text() for text in chart.axes[2].texts)
     assert text_problems(chart) == []
+
+
+def test_a_doubtful_label_gets_a_warning_below_the_plain_title():
+    doubtful = simulated("b", workload(6.0, 6.0), 2, about={"caveats": ["It had no limit."]})
+    comparison = Comparison((simulated("a", workload(6.0, 6.0), 2), doubtful))
+    chart = charts.loads(comparison, compact=True)
+    assert chart.title == "Load per worker"
+    assert label_warning(comparison.results) in words(chart)
+    assert chart.sentence.startswith("It had no limit.")
 
 
 def test_the_cut_is_marked_on_the_callers_axes_too():
