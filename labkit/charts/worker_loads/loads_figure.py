@@ -117,8 +117,9 @@ class LoadChart(Chart):
         for text in reversed(fit(warning, room / look.zoom)) if warning else ():
             self.text(PAD, bottom, text, **{**style, "color": ALARM})
             bottom += look.line
-        taken = _legend_width(legend_lines[0], look) + 2 * PAD if legend_lines else 0.0
-        if len(text_lines) == len(legend_lines) == 1 and taken + width_of(text_lines[0], look.size) <= room:
+        taken = _legend_width(legend_lines[-1], look) + 2 * PAD if legend_lines else 0.0
+        may_share_line = len(text_lines) == 1 and (self.compact or len(legend_lines) == 1)
+        if legend_lines and may_share_line and taken + width_of(text_lines[0], look.size) <= room:
             self.text(PAD + room, bottom, text_lines[0], ha="right", **style)
         else:
             for text in reversed(text_lines):
