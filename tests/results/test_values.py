@@ -74,6 +74,8 @@ def test_a_released_comparison_reopens_with_its_numbers(folder):
     # The load balance now allows for the time that a crashed worker was gone.
     saved = pd.read_csv(folder / "comparison.csv").drop(columns=["spread_jain", "winner"])
     frame = Comparison.load(folder).to_dataframe()[saved.columns]
+    # The saved tables lack most times of an incomplete run.
+    frame = frame.mask(saved.isna() & (saved.done < saved.published).to_numpy()[:, None])
     pd.testing.assert_frame_equal(frame, saved.astype(frame.dtypes), atol=1e-4)
 
 

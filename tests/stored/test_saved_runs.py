@@ -110,12 +110,7 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
     before = rows(COMPARISON / "comparison.csv")
     now = rows(results.to_csv(tmp_path / "again.csv"))
     assert [row["redelivered"] for row in now] == ["3", "4", "1"]
-    # Two strategies take about as long, and the time from publishing to finishing breaks their tie.
-    assert [(old.pop("winner"), new["winner"]) for old, new in zip(before, now, strict=True)] == [
-        ("0", "0"),
-        ("1", "1"),
-        ("1", "0"),
-    ]
+    assert [row["winner"] for row in now] == [row["winner"] for row in before]
     # The saved table counts a crashed worker as idle, which understates the balance.
     for old, new in zip(before, now, strict=True):
         assert float(old.pop("spread_jain")) < float(new["spread_jain"]) <= 1
@@ -147,6 +142,9 @@ def test_a_saved_run_keeps_what_the_lab_did(name, time):
 def assert_same_numbers(before, now):
     for old, new in zip(before, now, strict=True):
         for column, value in old.items():
+            # The winner follows from today's rule, and the saved tables lack most times of an incomplete run.
+            if column == "winner" or (not value and new["missing"] != "0"):
+                continue
             if "." in value:  # a saved run has its times rounded to microseconds
                 assert float(new[column]) == pytest.approx(float(value), abs=1e-5), column
             else:

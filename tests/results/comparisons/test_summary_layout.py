@@ -112,7 +112,7 @@ def test_names_and_headings_are_folded_to_fit_several_measures_on_a_line():
         "a pool of 8 and",
         "prefetch 16, v0",
     ]
-    assert lines[4].endswith("3.00 s")
+    assert "3.00 s" in lines[5]
 
 
 def test_a_simulated_comparison_says_so_in_the_corner_of_each_table():

@@ -143,7 +143,7 @@ def test_a_comparison_s_frame_is_its_csv_file(tmp_path):
     saved = pd.read_csv(comparison.to_csv(tmp_path / "table.csv"))
     pd.testing.assert_frame_equal(frame, saved.astype(frame.dtypes), atol=1e-6)
     assert frame.strategy[frame.winner].tolist() == [result.name for result in comparison.winners]
-    assert frame.waiting_mean_seconds.notna().tolist() == [result.complete for result in comparison]
+    assert (frame.missing == 0).tolist() == [result.complete for result in comparison]
 
 
 def test_losing_tasks_doesn_t_improve_the_ratio_to_the_ideal():

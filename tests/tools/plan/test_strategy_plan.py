@@ -112,7 +112,7 @@ def test_a_priority_queue_is_recommended_only_with_its_assumption():
 
 def test_a_note_names_both_strategies_when_the_verdict_prefers_another():
     # Short tasks first finish the batch no sooner, but the average task is done earlier.
-    batch = RecordedWorkload(np.zeros(16), np.array([10.0] * 8 + [1.0] * 8))
+    batch = RecordedWorkload(np.arange(16) / 1000, np.array([10.0] * 8 + [1.0] * 8))
     result = plan(batch, 2, strategies=["prefetch", "priority-queue"])
     plain, prioritized = result.options
     assert plain.result.makespan == pytest.approx(prioritized.result.makespan, abs=0.01)
