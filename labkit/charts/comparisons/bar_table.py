@@ -23,6 +23,7 @@ MAX_HEADING_LINES = 3
 # All in inches
 ROW_HEIGHT = 0.56
 MIN_ROW_HEIGHT = 0.26
+MIN_WRAPPED_ROW_HEIGHT = 0.43
 PANEL_MARGIN = 0.3  # that the layout leaves beside each column, and beside the names
 MAX_HEADING_WIDTH = 5.0
 AMPLE_ROOM = 1.5  # for the bars, with which no heading needs to wrap
@@ -81,7 +82,7 @@ def draw_table(
     panels[0].name_rows(range(len(names)), names, linespacing=1.0)
     for label, has_won in zip(panels[0].get_yticklabels(), won, strict=True):
         label.set_fontweight("bold" if has_won else "normal")
-    min_row_height = TWO_LINES if any("\n" in name for name in names) else MIN_ROW_HEIGHT
+    min_row_height = MIN_WRAPPED_ROW_HEIGHT if any("\n" in name for name in names) else MIN_ROW_HEIGHT
     chart.arrange(ROW_HEIGHT * len(names), min_row_height * len(names))
     for panel, column in zip(panels, columns, strict=True):
         _draw_column(panel, column, won, is_first=panel is panels[0])
@@ -173,7 +174,10 @@ def _draw_column(panel: Panel, column: Column, won: Sequence[bool], is_first: bo
             edges = [row - 0.45, row + 0.45]
             panel.plot([entry.ideal] * 2, edges, color=INK, linestyle=(0, (2.5, 1.2)), linewidth=1.8)
         # Being the winner's doesn't make a price or a cost the best of its column.
-        text_style = {"color": entry.color, "weight": "bold" if has_won and is_first else "normal"}
+        text_style: dict[str, Any] = {
+            "color": entry.color,
+            "weight": "bold" if has_won and is_first else "normal",
+        }
         if entry.length > limit:
             mark_cut(panel, end, row, entry.label, thickness=THICKNESS, side="right", **text_style)
         else:
