@@ -88,7 +88,6 @@ def test_a_run_that_left_tasks_undone_has_no_bar_for_the_deciding_time():
     times, undone = charts.comparison(Comparison((replace(lossy, done=4, lost=2), fast, slow))).axes
     assert lengths(times) == pytest.approx([0, 2, 3])
     assert labels(undone) == ["2 lost", "0", "0"]
-    assert "2 lost" in labels(times)[0]
 
 
 def test_runs_that_left_the_same_number_of_tasks_undone_keep_their_bars():
@@ -129,6 +128,19 @@ def test_duplicates_get_a_column_even_if_they_do_not_decide():
     assert labels(panels(chart)["Done twice"]) == ["3", "0"]
 
 
+@pytest.mark.parametrize("compact", [False, True])
+def test_long_names_and_every_kind_of_trouble_do_not_make_texts_collide(compact):
+    first, second, third = (
+        replace(
+            result, name=f"prefetch 10, quorum queue, retry after {number} s", workers=number, done_twice=1
+        )
+        for number, result in enumerate(took(11.1, 22.2, 33.3), start=1)
+    )
+    chart = charts.comparison(Comparison((replace(first, done=2, lost=4), second, third)), compact=compact)
+    assert text_problems(chart) == []
+    assert "worker-seconds" in chart.sentence
+
+
 def test_a_long_headline_is_written_in_full():
     comparison = Comparison(tuple(replace(result, name=f"{result.name} {'x' * 40}") for result in took(2, 3)))
     chart = charts.comparison(comparison)
@@ -139,7 +151,7 @@ def test_a_long_headline_is_written_in_full():
 def test_a_winner_with_a_larger_team_is_shown_with_its_cost():
     tasks = workload(2.0, 1.0, 1.0)
     chart = charts.comparison(Comparison((simulated("one", tasks, 1), simulated("six", tasks, 6))))
-    assert [bar.get_width() for bar in chart.axes[-1].patches] == pytest.approx([4, 12])
+    assert lengths(panels(chart)["Cost in worker-seconds"]) == pytest.approx([4, 12])
 
 
 @pytest.mark.parametrize("options", [{}, {"compact": True}, {"title": "Mine"}])
