@@ -15,7 +15,7 @@ _NAME_ENDINGS = {
 
 def dead_letter_queues(ledger: Ledger) -> set[str]:
     """Return the queues to which the run's workers may move the tasks that they give up on. Some may not exist."""
-    names = set()
+    names: set[str] = set()
     for setup in ledger.routing.roster:
         consumed = setup.subscription.queues if setup.subscription else ()
         if setup.retry_delays:

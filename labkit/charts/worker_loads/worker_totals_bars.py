@@ -166,7 +166,7 @@ def _write_count(
 ) -> None:
     """Write a count into the top of its bar, which has this ``color``, or above a bar that is too short."""
     text = "?" if count is None else f"{count:,}"
-    height = count or 0
+    height: float = count or 0
     if height > top:
         # The arrowhead takes the top of the bar.
         height = max(top - text_height / 2, text_height)
