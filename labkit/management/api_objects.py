@@ -352,7 +352,6 @@ class Channel:
         prefetch: The prefetch count, where 0 means no limit. If the consumers differ, this is the most generous one.
         reported: Whether the channel has reported statistics since it subscribed or started polling. Until then,
             ``unacknowledged`` is 0.
-        standby: The queues for which it only stands by, as with a single active consumer.
         run_id: For a worker thread of a lab, the run that it belongs to.
         tap_id: For a connection through a lab's tap, what the tap knows it by.
         is_orphan: True if the API no longer lists its connection, which has just closed.
@@ -370,7 +369,6 @@ class Channel:
     unacknowledged: int
     prefetch: int
     reported: bool = True
-    standby: tuple[str, ...] = ()
     run_id: str = field(default="", repr=False)
     tap_id: str = field(default="", repr=False)
     is_orphan: bool = field(default=False, repr=False, compare=False)
@@ -387,7 +385,6 @@ class Channel:
         client = connections.get(connection)
         chosen_tags = [one.tag for one in consumers if not GENERATED_TAG.fullmatch(one.tag)]
         queues = {consumer.queue for consumer in consumers}
-        standby = queues - {consumer.queue for consumer in consumers if consumer.active}
         automatic = _automatic(row)
         counts = _message_counts(row)
         counts["delivered"] += _fetched(row)
@@ -410,7 +407,6 @@ class Channel:
             # basic_qos sets the limit of a consumer; the channel's number is only the default for its next consumer.
             prefetch=_most_generous(consumers) if consumers else integer_at(row, "prefetch_count"),
             reported=reported,
-            standby=tuple(sorted(standby)),
             run_id=client.run_id if client else "",
             tap_id=client.tap_id if client else "",
             is_orphan=client is None,

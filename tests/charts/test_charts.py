@@ -473,14 +473,7 @@ def test_side_by_side_loads_have_one_scale():
     chart = charts.loads([even(2, 4, "few"), even(2, 8, "more")])
     few, more = (max(patch.get_window_extent().width for patch in axes.patches) for axes in chart.axes)
     assert more == pytest.approx(2 * few, rel=0.02)
-    assert (
-        chart.title
-        == "2 workers received 4 tasks each with “few”; 2 workers received 8 tasks each with “more”"
-    )
-    assert (
-        charts.loads([even(2, 4, "a"), even(2, 4, "b")]).title
-        == "2 workers received 4 tasks each in both runs"
-    )
+    assert chart.title == "Deliveries per worker"
 
 
 def test_workers_are_in_the_order_in_which_they_were_created():

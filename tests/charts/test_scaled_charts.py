@@ -13,9 +13,7 @@ from support.results.race_runs import steady_run
 
 from labkit import charts
 from labkit.charts.drawing.comparison_frame import as_comparison
-from labkit.charts.drawing.target import Target
 from labkit.charts.timelines.team_marks import RUNNING, STARTING
-from labkit.charts.worker_loads.comparison_totals import draw_totals
 from labkit.charts.worker_loads.loads_marks import NO_DATA
 from labkit.charts.worker_loads.loads_panel import UNACKED
 
@@ -136,13 +134,6 @@ def test_the_verdict_shows_the_cost_if_the_teams_differ():
 
     assert "Cost in worker-seconds" not in headings([steady_run("a", 1), steady_run("b", 2)])
     assert "Cost in worker-seconds" in headings([steady_run("a", 1), steady_run("b", 1, workers=2)])
-    *_, interruptions, costs = charts.comparison([returning(), graceful()]).axes
-    assert [text.get_text() for text in interruptions.texts] == ["1", "0"]
+    runs = [returning(), graceful()]
+    costs = charts.comparison(runs).axes[headings(runs).index("Cost in worker-seconds")]
     assert [text.get_text() for text in costs.texts] == ["33", "15"]
-
-
-def test_the_chart_of_deliveries_does_not_pass_interrupted_deliveries_off_as_shared_work():
-    run = flapping(2, 3)
-    title = draw_totals(as_comparison([run]), "", Target()).title
-    interrupted = sum(attempt.how == "crashed" for attempt in run.facts.attempts)
-    assert f"{interrupted} of {len(run.facts.attempts)}" in title

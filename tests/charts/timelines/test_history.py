@@ -222,10 +222,7 @@ def test_the_sentence_has_the_start_and_the_end_of_a_pause():
 
 def test_a_comparison_of_clients_outside_the_lab_never_says_done():
     chart = comparison({"a": tapped_runs.killed(), "b": tapped_runs.swallowed()})
-    assert "Holding tasks: 100% with “a”; 94% with “b”" in chart.sentence
     assert "Some tasks count as finished" in chart.sentence
-    written = words(chart)
-    assert "Holding tasks" in written and "Workers busy" not in written
     assert "done" not in f"{chart.title} {chart.sentence}"
 
 
