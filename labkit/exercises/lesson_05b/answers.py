@@ -61,7 +61,7 @@ def reveal_flood(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
         " delivered no matter how long Megastore's queue is. No worker is reserved, so when the small"
         " customers have no tasks, all the workers serve Megastore.",
         measured=f"Bakery's typical wait was {wait_before:.2f} s with “{shared.name}” and {wait_after:.2f} s with"
-        f" “{separate.name}”.",
+        f" “{separate.name}”. The total times were {duration(shared.makespan)} and {duration(separate.makespan)}.",
         restated=None,
     )
     overtaking = [lesson_05b.overtaking(run, "key", "Megastore") for run in comparison.runs]
