@@ -70,6 +70,8 @@ ROW_HEIGHT = 0.42
 SLOT_HEIGHT = 0.3
 THIN_ROW = 10 / DPI  # rows only get thinner than this once they take more than ALL_ROWS together
 ALL_ROWS = 7.0
+COMPACT_ROW = 8 / DPI  # the same two limits for a compact chart
+ALL_COMPACT_ROWS = 2.7
 MIN_ROW_HEIGHT = 3 / DPI
 MIN_BAND_HEIGHT = 0.26
 BAND_GAP = 0.12
@@ -176,8 +178,7 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
     for number, (result, history) in enumerate(zip(comparison, histories, strict=True)):
         bars = styled_spans(history, _task_styles(comparison, result, palette), with_retries=True)
         bands.append(_Band(number, result, history, bars, comparison.focus == "order"))
-    ends = [history.end for history in histories]
-    end = max(0.001, max(ends) if target.axes else axis_limit(ends))
+    end = max(0.001, _axis_end(bands, can_cut=not target.axes))
     dense = is_dense(histories, end)
     gap = COMPACT_BAND_GAP if target.compact else BAND_GAP
     height, min_height = _band_heights(bands, gap, target)
@@ -197,6 +198,16 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
         if not target.axes:
             panel.spines["bottom"].set_bounds(0, end)
     return chart
+
+
+def _axis_end(bands: Sequence[_Band], can_cut: bool) -> float:
+    """Return where the time axis ends, in real seconds."""
+    ends = [band.history.end for band in bands]
+    if not can_cut:
+        return max(ends)
+    # The outlier may be a whole strategy, or a task that keeps failing long after all others are done.
+    finishes = [band.result.makespan if band.result.failed_attempts else band.history.end for band in bands]
+    return min(axis_limit(ends), axis_limit([*finishes, *ends], floor=max(finishes)))
 
 
 def _surface(comparison: Comparison, histories: Sequence[RunHistory], target: Target) -> Surface:
@@ -258,7 +269,7 @@ def _band_heights(bands: Sequence[_Band], gap: float, target: Target) -> tuple[f
     lanes = min(MAX_TALL_SLOTS, max(max(lane_counts(band.history).values(), default=1) for band in bands))
     min_height = TWO_LINES if len(bands) <= MAX_TALL_BANDS[target.compact] else MIN_BAND_HEIGHT
     if target.compact:
-        min_row = MIN_ROW_HEIGHT
+        min_row = max(MIN_ROW_HEIGHT, min(COMPACT_ROW, math.floor(ALL_COMPACT_ROWS / all_rows * DPI) / DPI))
     elif all_rows <= MAX_NAMED_ROWS and any(band.speeds for band in bands):
         min_row = TEXT_LINE + 1 / DPI
     else:
@@ -421,7 +432,7 @@ def _draw_end(panel: Panel, band: _Band, half_height: float, end: float, label: 
     """Write the band's end label. If its run never ended, the band goes on to the edge."""
     x = min(band.history.end, end)
     gap = band.label_gap(end)
-    if band.has_ended:
+    if band.has_ended and band.result.done:
         lines = label.splitlines()
         for number, line in enumerate(lines):
             up = ((len(lines) - 1) / 2 - number) * TEXT_LINE

@@ -6,7 +6,7 @@ from dataclasses import replace
 import numpy as np
 
 from labkit.charts.drawing.chart import Panel, Style
-from labkit.charts.drawing.colours import MIDDLE, PALE, PAPER
+from labkit.charts.drawing.colours import FAINT, MIDDLE, PALE, PAPER
 from labkit.charts.timelines.timeline_ink import POINTS_PER_INCH, draw_bars
 from labkit.results.run_facts.run_history import RunHistory
 
@@ -14,6 +14,7 @@ RUNNING = Style("running", PALE)
 STARTING = Style("starting", PAPER, edge=MIDDLE)
 KILL_LABEL = "killed by the scaler"
 OUTLINE = 0.8  # points
+MIN_OUTLINE = 0.4  # points
 MAX_OUTLINE_SHARE = 0.15  # of a row's height
 
 
@@ -47,4 +48,7 @@ def draw_stints(
             *_, top, bottom = boxes[0]
             outline = min(OUTLINE, MAX_OUTLINE_SHARE * (bottom - top) * scale * POINTS_PER_INCH)
             look = {**style.patch_style(), "linewidth": outline if style.edge else 0.0}
+            # The outlines of thin rows would merge into the gray of idle workers.
+            if style.edge and outline < MIN_OUTLINE:
+                look.update(facecolor=FAINT, linewidth=0.0)
             draw_bars(panel, np.array(boxes), zorder=0.5, label=style.label, **look)
