@@ -182,7 +182,7 @@ class WaitsPanel:
         percents, seconds = _points(line, self.factor)
         # A solid line would hide a dashed one.
         zorder = 3 + (style["linestyle"] != "-")
-        stroke = {**style, "marker": "", "linewidth": 2.4, "clip_on": False, "zorder": zorder}
+        stroke: LineStyle = {**style, "marker": "", "linewidth": 2.4, "clip_on": False, "zorder": zorder}
         steps = "steps-pre" if line.total <= MAX_STEPS else "default"
         (curve,) = panel.plot(percents, seconds, drawstyle=steps, label=one_line(line.result.name), **stroke)
         end = seconds[-1] if len(seconds) else panel.get_ylim()[0]
@@ -192,10 +192,10 @@ class WaitsPanel:
             self._cuts.append((self._percent_within(line, self.limit), line, style))
         if line.never:
             timed = 100 * len(line.seconds) / line.total
-            rise = stroke | {"linestyle": ":", "linewidth": 1.2}
+            rise: LineStyle = stroke | {"linestyle": ":", "linewidth": 1.2}
             never = self._never_heights[line]
             panel.plot([timed, timed], [min(end, self.limit), never], **rise)
-            panel.plot([timed, 100], [never, never], **stroke | {"linewidth": 3})
+            panel.plot([timed, 100], [never, never], **stroke)
         if style["marker"]:
             markers = {**style, "linestyle": "", "clip_on": False, "zorder": 5}
             panel.plot(_percent_at(marked), self._heights_at(line, marked), **markers)
