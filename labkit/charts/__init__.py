@@ -4,8 +4,9 @@ Most scripts need ``loads`` (each worker's load over time), ``timeline`` (which 
 ``backlog`` (the queue's depth over time), ``waits`` (how long tasks waited) or ``comparison`` (strategies side by
 side). The other charts belong to individual lessons and to the planner.
 
-Each chart function returns a ``Chart``, whose title states the finding. A notebook displays it automatically. In a
-script, call its ``show`` method to open a window or ``savefig`` to write a file, or pass it to ``to_bytes``.
+Each chart function returns a ``Chart``. Its title states the finding of a single run, or the verdict of ``comparison``;
+other charts of several runs just say what they plot. A notebook displays it automatically. In a script, call its
+``show`` method to open a window or ``savefig`` to write a file, or pass it to ``to_bytes``.
 """
 
 # Each chart is imported on first use, and matplotlib with the first one.

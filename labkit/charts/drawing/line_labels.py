@@ -52,8 +52,6 @@ class LabelColumn:
         labels: The label of each line.
         room: The height, in inches, up to which long names are wrapped instead of shortened.
         heading: What the labels' values are.
-        name_width: The most inches that a name may take.
-        heading_below: If True, the heading goes below the labels, to leave the room above to the panel's.
 
     Attributes:
         width: The inches that the column takes.
@@ -66,17 +64,15 @@ class LabelColumn:
         labels: Sequence[LineLabel],
         room: float,
         heading: str = "",
-        name_width: float = NAME_WIDTH,
-        heading_below: bool = False,
     ) -> None:
         self._panel = panel
         self._labels = labels
         names = [label.name for label in labels]
-        wrapped = [fit(name, name_width) or [""] for name in names]
+        wrapped = [fit(name, NAME_WIDTH) or [""] for name in names]
         warnings = [label.warning for label in labels if label.warning]
         is_whole = all(" ".join(lines) == name for lines, name in zip(wrapped, names, strict=True))
         if not is_whole or (sum(map(len, wrapped)) + len(warnings)) * LINE_HEIGHT > room:
-            wrapped = [[name] for name in names_in(names, name_width)]
+            wrapped = [[name] for name in names_in(names, NAME_WIDTH)]
         left = CONNECTOR_WIDTH + SAMPLE_WIDTH + GAP
         names_width = max((width_of(line) for lines in wrapped for line in lines), default=0.0)
         values_width = max((width_of(label.value, bold=True) for label in labels), default=0.0)
@@ -91,10 +87,7 @@ class LabelColumn:
             self._rows.append(rows)
         self.height = LINE_HEIGHT * sum(map(len, self._rows))
         if heading:
-            text = self._write(
-                heading, right, ha="right", va="top" if heading_below else "bottom", color=GREY
-            )
-            text.set_y(-0.05 if heading_below else 1.0)
+            self._write(heading, right, ha="right", va="bottom", color=GREY).set_y(1.0)
 
     def place(self) -> None:
         """Move each label as close to the end of its line as the others allow, and connect the two."""

@@ -15,7 +15,6 @@ from support.results.simulated_runs import simulated, took, workload
 from labkit import charts
 from labkit.charts.drawing import text_metrics
 from labkit.charts.drawing.colours import SERIES, VERMILLION
-from labkit.charts.timelines import comparison_timeline
 from labkit.compare.saving import file_names, save
 from labkit.errors import UsageError
 from labkit.ledger import Kind
@@ -87,7 +86,7 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
     elif tab == "Timeline" and comparison[0].workers > 16:
         max_height = 660  # so that every worker's row stays visible
     if tab == "Waits":
-        max_height = 400 if compact else 800  # each of the two classes has a panel with every strategy's name
+        max_height = 420 if compact else 800  # each of the two classes has a panel with every strategy's name
     assert round(chart.get_figheight() * CSS_PIXELS) <= max_height
     renderer = chart.canvas.get_renderer()
     with text_metrics.without_glyph_warnings():
@@ -137,7 +136,7 @@ def test_a_timeline_of_plain_runs_does_not_call_an_incomplete_one_fast():
     _, complete, stranding = simulated_runs.crash().runs
     stranding.ledger.record(Kind.CRASHED, None, "worker-1")
     chart = charts.timeline([complete, stranding])
-    assert chart.title == "Not every task was finished with “queue per worker”"
+    assert chart.title == "Tasks on each worker over time"
     assert "After worker-1 crashed, 5 of 24 tasks were still queued" in all_text(chart)
 
 
@@ -167,7 +166,7 @@ def test_an_invalid_ideal_time_is_refused(ideal):
 def bars_by_colour(chart):
     counts = {}
     for bars in chart.axes[0].collections:
-        if bars.get_label() in ("running", comparison_timeline.STRIPE_LABEL) or bars.get_hatch():
+        if bars.get_label() == "running" or bars.get_hatch():
             continue
         colour = to_hex(bars.get_facecolor()[0])
         counts[colour] = counts.get(colour, 0) + len(bars.get_paths())
