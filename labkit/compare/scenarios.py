@@ -348,7 +348,7 @@ SCENARIOS: dict[str, Scenario] = {
             _orders,
             (
                 _retrying("two quick retries", 0.1, 0.1),
-                _retrying("one retry after 8 s", 8),
+                _retrying("one retry after 6 s", 6),
                 _retrying("exponential backoff", 0.5, 1, 2),
             ),
             focus="finish",

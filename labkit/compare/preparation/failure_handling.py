@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from labkit.compare.strategies.layout import Layout, PlannedSettings, queue_type_of
 from labkit.experiments.fault_schedule import Fault
 from labkit.experiments.requeue_loops import MIN_ROUNDS
+from labkit.ledger.routing import DEFAULT_DELIVERY_LIMIT
 
-DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue: https://www.rabbitmq.com/docs/quorum-queues
-DEFAULT_NOTE = "Without another on_error, a strategy dead-letters a task when it first fails. To try again, set on_error to retry."
+DEFAULT_NOTE = "With the default on_error, a task is dead-lettered the first time it fails."
 
 
 def would_discard(settings: PlannedSettings, layout: Layout) -> bool:
