@@ -52,6 +52,8 @@ def test_every_setting_and_queue_argument_has_a_generated_value():
     generated |= {f"{name}={value}" for name, values in factors.RACE_FACTORS.items() for value in values}
     generated |= set(factors.SCALING)
     generated |= {f"metric={value}" for value in factors.SCALING["metric"]}
+    # A strategy turns these into its workers' retries.
+    generated |= {"on_error=retry", "retry_delays", "retry_limit"}
     built_in = {
         cls for cls in vars(catalog).values() if isinstance(cls, type) and issubclass(cls, catalog.Strategy)
     }

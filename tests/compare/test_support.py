@@ -62,12 +62,13 @@ def test_a_process_can_read_each_of_its_options():
     "name", ["two-choices", "reserved-workers", "queue-per-worker", "polling", "autoscale"]
 )
 def test_every_setting_changes_the_label_and_the_pika_code(name):
-    usual = Strategy.named(name)
+    base = f"{name},on_error=retry"  # without it, the retry settings are refused
+    usual = Strategy.parse(base)
     examples = {"prefetch": "7", "hashing": "producer", "reserved_for": "video", "metric": "ready"}
     for field in fields(usual):
         if name == "two-choices" or field not in fields(Strategy):
             changed = Strategy.parse(
-                f"{name},{field.name}={examples.get(field.name, field.metadata['example'])}"
+                f"{base},{field.name}={examples.get(field.name, field.metadata['example'])}"
             )
             assert changed.label != usual.label, field.name
             assert changed.pika_code() != usual.pika_code() or field.name == "name", field.name

@@ -96,7 +96,6 @@ def test_a_timer_that_would_be_too_short_is_refused_with_a_speed_up_that_works(s
 @pytest.mark.parametrize(
     "strategy",
     [
-        with_settings({"retries": Retries("tasks", (30,), 2)}),
         with_arguments({"x-queue-type": "stream", "x-max-age": "1h"}),
         Strategy.named("polling", interval=0.001),
     ],
@@ -105,6 +104,12 @@ def test_a_timer_that_cannot_be_scaled_runs_only_at_normal_speed(strategy):
     assert "speed-up" not in str(plan_for([strategy], LONG_DAY[:1]))
     with pytest.raises(UsageError, match=strategy.label):
         plan_for([strategy], LONG_DAY, speed_up=2)
+
+
+def test_the_delays_of_a_subclass_s_own_retries_are_scaled():
+    strategy = with_settings({"retries": Retries("tasks", (30, 60), 3)})
+    (entry,) = plan_for([strategy], LONG_DAY[:1], speed_up=10).entries
+    assert entry.layout.worker_settings[0].retries == Retries("tasks", (3, 6), 3)
 
 
 def test_a_speed_up_that_is_suggested_without_a_broker_works_on_every_broker():

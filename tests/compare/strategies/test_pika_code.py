@@ -117,8 +117,9 @@ def test_every_setting_changes_the_code_or_is_named_in_a_comment(name):
     for field in fields(Strategy):
         is_refused = field.name in ("loads", "refresh") and not STRATEGIES[name].reads_loads
         if field.name not in ("name", "workers", "speeds", "prefetch") and not is_refused:
-            changed = Strategy.parse(f"{name},{field.name}={field.metadata['example']}")
-            assert changed.pika_code() != usual, field.name
+            base = f"{name},on_error=retry" if field.name.startswith("retry_") else name
+            changed = Strategy.parse(f"{base},{field.name}={field.metadata['example']}")
+            assert changed.pika_code() != Strategy.parse(base).pika_code(), field.name
 
 
 def test_the_code_of_a_subclass_shows_or_names_its_methods():
