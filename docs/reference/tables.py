@@ -55,10 +55,12 @@ def setting_row(setting: Field[Any]) -> list[str]:
     default = setting.default
     if isinstance(default, bool):
         default = "yes" if default else "no"
+    elif isinstance(default, tuple):
+        default = "/".join(f"{number:g}" for number in default)
     choices = [f"`{choice}`" for choice in setting.metadata["choices"] if choice != default]
     return [
         f"`{setting.name}`",
-        "Not set" if default in (None, "", ()) else f"`{default}`",
+        "Not set" if default in (None, "") else f"`{default}`",
         ", ".join(choices) or f"`{setting.metadata['example']}`",
         meaning_of(setting),
     ]

@@ -50,6 +50,8 @@ def test_a_strategy_accepts_each_example_and_has_each_default():
     for *owner, setting, default, examples, _ in settings:
         # This one accepts every shared setting, including those for routing by load.
         strategy = names(owner[0])[0] if owner else "shortest-queue,prefetch=none"
+        if names(setting)[0].startswith("retry_"):
+            strategy += ",on_error=retry"
         for value in names(default + examples):
             changed = Strategy.parse(f"{strategy},{names(setting)[0]}={value}")
             assert (changed == Strategy.parse(strategy)) == (value in names(default)), setting

@@ -44,7 +44,10 @@ def test_two_classes_of_exception_get_a_finding_each_and_the_rest_share_one():
         Raised(ADA, ("OSError",), tasks("2 3")),
         Raised(BOTH, ("TypeError", "EOFError"), tasks("5 6")),
     ]
-    assert found(story(team("manual") + steps), Raised) == []
+    in_threads = found(story(team("manual") + steps), Raised)
+    assert [finding.in_handlers for finding in in_threads] == [True] * 3
+    planned = "Ada delivered 1; Ada fails 1: PlannedFailure: this task fails once"
+    assert found(story(team("manual") + planned), Raised) == []
     assert found(story(team() + "Ada delivered 1; Ada fails 1"), Raised) == []
 
 
