@@ -19,12 +19,7 @@ def of_missing_tasks(results: Sequence[Result]) -> Finding | None:
     for result in results:
         enough = MAJORITY * result.missing
         facts = result.facts
-        finding = (
-            of_giving_up(facts)
-            or _lost_with_workers(facts, enough)
-            or _stranded(facts, enough)
-            or _dropped(facts, enough)
-        )
+        finding = of_giving_up(facts) or _lost_with_workers(facts, enough) or _stranded(facts, enough)
         if finding:
             strategies.setdefault(finding, []).append(result.name)
     if not strategies:
@@ -39,21 +34,7 @@ def _lost_with_workers(facts: RunFacts, enough: float) -> Finding | None:
         return None
     workers = tuple(record.name for record in holders)
     on_delivery = all(record.auto_ack for record in holders)
-    return kinds.AcknowledgedEarly(workers, on_delivery, _left_only_when_dismissed(facts, set(workers)))
-
-
-def _left_only_when_dismissed(facts: RunFacts, workers: set[str]) -> bool:
-    endings = [
-        (name, ending)
-        for name in workers & facts.connections.keys()
-        for ending in facts.connections[name].disconnects
-    ]
-    scaling = facts.scaling
-    return (
-        scaling is not None
-        and bool(endings)
-        and all(scaling.removed(name, ending.time) for name, ending in endings)
-    )
+    return kinds.AcknowledgedEarly(workers, on_delivery)
 
 
 def _stranded(facts: RunFacts, enough: float) -> Finding | None:
@@ -72,18 +53,6 @@ def _stranded(facts: RunFacts, enough: float) -> Finding | None:
     if gone.issuperset(routing.subscriptions):
         return kinds.NoConsumerLeft()
     return kinds.NoConsumerLeft(tuple(consumers), len(queues))
-
-
-def _dropped(facts: RunFacts, enough: float) -> Finding | None:
-    counts = facts.counts
-    limits = tuple(filter(facts.conditions.any_queue_has, kinds.QUEUE_LIMITS))
-    undelivered = (
-        counts.total - len(facts.first_attempts) - counts.waiting - counts.in_flight - counts.unpublished
-    )
-    # A broker that goes down can lose tasks as well.
-    if limits and undelivered > enough and not facts.lost_broker:
-        return kinds.QueueLimits(limits)
-    return None
 
 
 def of_duplicates(result: Result) -> Finding | None:

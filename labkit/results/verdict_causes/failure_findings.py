@@ -2,16 +2,9 @@
 
 from dataclasses import dataclass
 
-from labkit.base.words import listed, plural
+from labkit.base.words import plural
 from labkit.results.finding import Finding
 from labkit.results.phrases import one_line, worker_names
-
-# The queue arguments that make RabbitMQ drop messages
-QUEUE_LIMITS = {
-    "x-message-ttl": "message TTL",
-    "x-max-length": "length limit",
-    "x-max-length-bytes": "size limit",
-}
 
 
 @dataclass(frozen=True)
@@ -20,14 +13,12 @@ class AcknowledgedEarly(Finding):
 
     workers: tuple[str, ...]
     on_delivery: bool
-    was_scale_down: bool = False
 
     def text(self) -> str:
         when = "on delivery" if self.on_delivery else "before the work was done"
-        occasion = " after a scale-down" if self.was_scale_down else ""
         return (
             f"tasks were acknowledged {when}, so RabbitMQ couldn't redeliver the ones that"
-            f" {worker_names(self.workers)} left unfinished{occasion}"
+            f" {worker_names(self.workers)} left unfinished"
         )
 
 
@@ -51,17 +42,6 @@ class NoConsumerLeft(Finding):
             return "no worker was left to process the remaining tasks"
         queues = "queue" if self.queues == 1 else "queues"
         return f"no worker was left to consume from the {queues} of {worker_names(self.workers)}"
-
-
-@dataclass(frozen=True)
-class QueueLimits(Finding):
-    """Tasks vanished without a delivery, and the queues had these ``arguments``."""
-
-    arguments: tuple[str, ...]
-
-    def text(self) -> str:
-        limits = listed([QUEUE_LIMITS[argument] for argument in self.arguments], "or")
-        return f"some tasks were never delivered, probably because of a queue's {limits}"
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Find what an autoscaler got wrong in a run, and why its tasks waited, if the record shows it."""
+"""Find what an autoscaler got wrong in a run, if the record shows it."""
 
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
@@ -6,19 +6,15 @@ from itertools import pairwise
 from labkit.ledger import Span
 from labkit.ledger.evidence import Evidence
 from labkit.results.finding import Finding
-from labkit.results.ranking.measures import NOISE_SECONDS, Measure
+from labkit.results.ranking.measures import NOISE_SECONDS
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.run_facts import cost
 from labkit.results.run_facts.facts import RunFacts
 from labkit.results.run_facts.scaling import NO_API, ScalerSettings, Scaling
 from labkit.results.run_facts.slot_use import Period
-from labkit.results.run_facts.worker_activity import MAJORITY, last_attempt
+from labkit.results.run_facts.worker_activity import MAJORITY
 from labkit.results.verdict_causes import scaling_findings as kinds
 from labkit.results.verdict_causes.cause import attributed
-from labkit.results.verdict_causes.scaling_shortage import Reason, Shortage, shortage, slots_per_worker
-
-# A scaler's lag and its workers' startup count as one cause, because they follow each other at every scale-up.
-_CAUSES = ((Reason.LAG, Reason.STARTUP), (Reason.UNCOUNTED,), (Reason.TARGET,), (Reason.MAXIMUM,))
 
 
 def of_scaling(result: Result) -> Finding | None:
@@ -35,61 +31,8 @@ def mistake(facts: RunFacts) -> Finding | None:
         _interruptions(facts, scaling)
         or _unused_workers(facts, scaling)
         or _hidden_backlog(facts, scaling)
-        or _uncounted_tasks(facts)
+        or _uncounted_tasks(facts, scaling)
     )
-
-
-def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | None:
-    """Return how the scaler of ``worse`` made it lose on this measure, or None if no single cause stands out."""
-    facts = worse.facts
-    if facts.scaling is None or measure.group is not None:
-        return None
-    enough = MAJORITY * (measure.value(worse) - measure.value(better))
-    if measure.quantity == "total" and _setback(facts) > max(0.0, enough):
-        return of_scaling(worse)
-    if not _differ_only_in_size(better, worse):
-        return None
-    most_slots = better.peak_workers * slots_per_worker(better.facts)
-    own = facts.once(shortage, most_slots)
-    rivals = better.facts.once(shortage, most_slots)
-    extra = own.missing(list(Reason)) - rivals.missing(list(Reason))
-    for reasons in _CAUSES:
-        is_main_reason = own.missing(reasons) - rivals.missing(reasons) > MAJORITY * extra > 0
-        if is_main_reason and own.seconds(reasons) > enough:
-            return attributed(worse.name, _too_few_workers(worse, own, reasons[0]))
-    return None
-
-
-def _setback(facts: RunFacts) -> float:
-    """Return how much later the run's last task started for good because a scale-down had interrupted it."""
-    last = last_attempt(facts)
-    interrupted = [
-        attempt for attempt in facts.once(cost.scaler_interruptions) if attempt.task_id == last.task_id
-    ]
-    return last.started - interrupted[0].started if interrupted else 0.0
-
-
-def _differ_only_in_size(better: Result, worse: Result) -> bool:
-    """Return True if both teams had equally fast workers, and nothing disturbed their work."""
-    speeds = {*better.facts.conditions.speeds.values(), *worse.facts.conditions.speeds.values()}
-    return len(speeds) <= 1 and not any(
-        result.facts.faults or result.interrupted for result in (better, worse)
-    )
-
-
-def _too_few_workers(result: Result, lack: Shortage, reason: Reason) -> Finding | None:
-    facts = result.facts
-    settings = facts.conditions.strategy
-    if reason is Reason.UNCOUNTED:
-        return _running_tasks_uncounted(facts)
-    if reason is Reason.TARGET:
-        return kinds.HighTarget(settings["target"], result.peak_workers)
-    if reason is Reason.MAXIMUM:
-        is_reached = result.peak_workers == settings["max_workers"]
-        return kinds.AtMaximum(result.peak_workers) if is_reached else None
-    lag = facts.workload_seconds(lack.seconds([Reason.LAG]))
-    startup = facts.workload_seconds(lack.seconds([Reason.STARTUP]))
-    return kinds.LateWorkers(lag, startup)
 
 
 def of_giving_up(facts: RunFacts) -> Finding | None:
@@ -153,16 +96,23 @@ def _were_uncounted(facts: RunFacts, scaling: Scaling) -> bool:
     return avoidable > MAJORITY * len(attempts)
 
 
-def _uncounted_tasks(facts: RunFacts) -> Finding | None:
+def _uncounted_tasks(facts: RunFacts, scaling: Scaling) -> Finding | None:
     """Return the finding if counting running tasks would have added a worker for most of the time that tasks queued."""
-    lack = facts.once(shortage)
-    if lack.seconds([Reason.UNCOUNTED]) <= MAJORITY * lack.queued_seconds:
+    rule = ScalerSettings.of(facts.conditions.strategy)
+    if rule is None or not rule.counts_only_ready:
         return None
-    return _running_tasks_uncounted(facts)
-
-
-def _running_tasks_uncounted(facts: RunFacts) -> Finding:
-    seconds = facts.once(shortage).seconds([Reason.UNCOUNTED])
+    too_few = []
+    for period, reading in zip(_periods(facts, scaling), scaling.readings, strict=True):
+        # Any further unacknowledged messages may only be waiting in a buffer.
+        running = min(reading.unacknowledged or 0, reading.workers)
+        if reading.ready and rule.wanted(reading.ready + running) > reading.workers:
+            too_few.append(period)
+    queued = _merged(
+        (facts.times.ready[task_id], attempt.delivered) for task_id, attempt in facts.first_attempts.items()
+    )
+    seconds = _overlap(queued, too_few)
+    if seconds <= MAJORITY * _length(queued):
+        return None
     return kinds.RunningTasksUncounted(facts.workload_seconds(seconds))
 
 

@@ -1,4 +1,4 @@
-"""What an autoscaler can get wrong, and the reasons why it can have too few workers."""
+"""What an autoscaler can get wrong."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -108,9 +108,6 @@ def _buffers(workers: Sequence[str]) -> str:
     return f"the prefetch {'buffer' if len(workers) == 1 else 'buffers'} of {worker_names(workers)}"
 
 
-# --- too few workers -------------------------------------------------------------------------
-
-
 @dataclass(frozen=True)
 class RunningTasksUncounted(Finding):
     """For a total of ``seconds``, tasks were queued and counting the running ones would have added a worker."""
@@ -119,43 +116,3 @@ class RunningTasksUncounted(Finding):
 
     def text(self) -> str:
         return f"{_UNCOUNTED}, so the scaler had too few workers for {duration(self.seconds)}"
-
-
-@dataclass(frozen=True)
-class LateWorkers(Finding):
-    """For how long in all tasks were queued while the scaler's counts were behind, and while workers were starting."""
-
-    lag_seconds: float
-    startup_seconds: float
-
-    def text(self) -> str:
-        parts = []
-        if self.lag_seconds:
-            parts.append(f"for {duration(self.lag_seconds)} while its counts lagged behind the queue")
-        if self.startup_seconds:
-            parts.append(f"for {duration(self.startup_seconds)} while new ones started")
-        return f"the scaler had too few workers {', and '.join(parts)}"
-
-
-@dataclass(frozen=True)
-class HighTarget(Finding):
-    """The scaler's ``target`` allowed tasks to queue, and its team had at most ``peak_workers``."""
-
-    target: float
-    peak_workers: int
-
-    def text(self) -> str:
-        return (
-            f"tasks waited because the scaler's target is {self.target:g} messages per worker, and it never ran more"
-            f" than {plural(self.peak_workers, 'worker')}"
-        )
-
-
-@dataclass(frozen=True)
-class AtMaximum(Finding):
-    """Tasks were queued while the scaler ran as many ``workers`` as it may."""
-
-    workers: int
-
-    def text(self) -> str:
-        return f"tasks waited because the scaler was at its maximum of {plural(self.workers, 'worker')}"

@@ -3,11 +3,12 @@
 A cause counts only if it accounts for more than half of the difference. That many seconds are called ``enough``.
 """
 
-from bisect import bisect_left
-from collections.abc import Sequence
-from itertools import accumulate, pairwise
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from itertools import groupby, pairwise
 from math import inf
-from statistics import fmean, median
+from statistics import fmean
+from typing import NamedTuple
 
 from labkit.results.finding import Finding
 from labkit.results.ranking.focus import Group, key_of
@@ -17,22 +18,21 @@ from labkit.results.run_facts import worker_activity as activity
 from labkit.results.run_facts.facts import RunFacts
 from labkit.results.run_facts.task_measures import TaskTimes
 from labkit.results.run_facts.worker_activity import MAJORITY, TaskWait
-from labkit.results.verdict_causes import routing_causes, scaling_causes
 from labkit.results.verdict_causes import timing_findings as kinds
 from labkit.results.verdict_causes.cause import attributed
 
 MIN_IDLE_SHARE = 0.1  # of the total time; workers with less idle time are as good as fully used
-# The tasks that stand for an average, as shares of the time that tasks lost
-SAMPLES = (0.5, 0.3, 0.7, 0.1, 0.9)
-MIN_FETCHES = 3  # that show how long a worker usually waits for a delivery
+# Tasks in a row for one worker. Even with two workers, only 4% of random choices are part of such a streak.
+MIN_STREAK = 8
 
 
 def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | None:
     """Return why ``worse`` lost on this measure, or None if no single cause stands out."""
     if not all(result.facts.waits_are_known and result.facts.attempts for result in (better, worse)):
         return None
-    enough = MAJORITY * (measure.value(worse) - measure.value(better))
-    if worse.failed_attempts and (retry := _late_retry(measure, worse, enough)):
+    if measure.value(worse) == inf:
+        return None
+    if worse.failed_attempts and (retry := _of_tasks(measure, better, worse, _late_retry)):
         return attributed(worse.name, retry)
     # The other causes assume that both runs did the same work.
     if any(result.missing or result.failed_attempts for result in (better, worse)):
@@ -41,15 +41,14 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> Finding | 
     if better.facts.conditions.command != worse.facts.conditions.command:
         return None
     if better.facts.scaling or worse.facts.scaling:
-        return scaling_causes.of_difference(measure, better, worse)
-    if cause := routing_causes.of_difference(measure, better, worse):
-        return cause
+        return None
+    enough = MAJORITY * (measure.value(worse) - measure.value(better))
     if measure.quantity == "total":
         return attributed(worse.name, _longer_run(better, worse, enough))
     return attributed(worse.name, _later_tasks(measure, better, worse, enough))
 
 
-def of_tie(results: Sequence[Result]) -> Finding | None:
+def of_tie(measure: Measure, results: Sequence[Result]) -> Finding | None:
     """Return why no strategy could do better than the others, or None if the record doesn't show that."""
     for result in results:
         facts = result.facts
@@ -57,24 +56,12 @@ def of_tie(results: Sequence[Result]) -> Finding | None:
             return None
     if all(result.longest_wait <= MIN_IDLE_SHARE * fmean(result.facts.work.values()) for result in results):
         return kinds.NoWaiting()
+    # Even a team that is never idle can favor some tasks over others.
+    if measure.quantity != "total":
+        return None
     if all(activity.idle_share(result.facts, result.facts.workers) < MIN_IDLE_SHARE for result in results):
         return kinds.NoIdleTime()
     return None
-
-
-def _late_retry(measure: Measure, worse: Result, enough: float) -> Finding | None:
-    """Return the cause if the task that sets the measure spent ``enough`` time between its attempts."""
-    facts = worse.facts
-    if _is_average(measure) or measure.value(worse) == inf:
-        return None
-    task_id = _task_at(measure, worse)
-    attempts = [attempt for attempt in facts.attempts if attempt.task_id == task_id]
-    pauses = [
-        later.started - earlier.ended for earlier, later in pairwise(attempts) if earlier.how == "failed"
-    ]
-    if sum(pauses) <= enough:
-        return None
-    return kinds.LateRetry(facts.ledger.label(task_id), len(pauses), facts.workload_seconds(sum(pauses)))
 
 
 # --- the total time --------------------------------------------------------------------------
@@ -84,7 +71,7 @@ def _longer_run(better: Result, worse: Result, enough: float) -> Finding | None:
     """Return the cause of the extra time, as seen from the worker that finished last. Faults are checked first."""
     facts = worse.facts
     last = activity.last_attempt(facts)
-    if cause := _reconnecting(facts, enough) or _joining(better, worse, enough):
+    if cause := _joining(better, worse, enough):
         return cause
     rival = activity.last_attempt(better.facts).worker
     # Waiting just as long for each of more tasks isn't a matter of slow deliveries.
@@ -93,9 +80,7 @@ def _longer_run(better: Result, worse: Result, enough: float) -> Finding | None:
     if activity.fetching_per_slot(facts, last.worker) - better_fetching > enough:
         fetches = activity.fetch_times(facts, last.worker)
         is_polling = last.worker in facts.conditions.poll_intervals
-        return kinds.SlowDeliveries((last.worker,), facts.workload_seconds(fmean(fetches)), is_polling)
-    if cause := _slow_deliveries(better, worse, enough):
-        return cause
+        return kinds.SlowDeliveries(last.worker, facts.workload_seconds(fmean(fetches)), is_polling)
     # A smaller team needs no explanation.
     if worse.slots < better.slots:
         return None
@@ -112,53 +97,6 @@ def _longer_run(better: Result, worse: Result, enough: float) -> Finding | None:
     if facts.busy_per_slot[last.worker] - max(better.facts.busy_per_slot.values()) > enough:
         return _uneven_work(better, worse, last.worker, enough)
     return _wait(facts, wait, None, enough) if wait else None
-
-
-def _reconnecting(facts: RunFacts, enough: float) -> Finding | None:
-    """Return the cause if the worker that finished last got too much of a shared backlog when it reconnected."""
-    worker = activity.last_attempt(facts).worker
-    if worker not in facts.reconnected:
-        return None
-    queues = {tuple(subscription.queues) for subscription in facts.ledger.routing.subscriptions.values()}
-    back = facts.connections[worker].connected[-1][0]
-    if len(queues) > 1 or all(
-        attempt.worker == worker for attempt in facts.attempts if attempt.started < back
-    ):
-        return None
-    remaining = [attempt for attempt in facts.attempts if attempt.ended > back]
-    others = [attempt for attempt in remaining if attempt.worker != worker]
-    batch = [
-        attempt
-        for attempt in remaining
-        if attempt.worker == worker and attempt.delivered <= back + activity.DELIVERY_LAG
-    ]
-    if (
-        len(batch) < 2
-        or activity.excess_work(facts, worker, batch + others, activity.final_team(facts)) <= enough
-    ):
-        return None
-    return kinds.BacklogOnReconnecting(worker, len(batch), len(remaining))
-
-
-def _slow_deliveries(better: Result, worse: Result, enough: float) -> Finding | None:
-    """Return the cause if some workers of a shared queue waited for every delivery."""
-
-    def usual_fetches(facts: RunFacts) -> dict[str, list[float]]:
-        # The median leaves out a single long wait, such as that of a standby worker.
-        times = {name: activity.fetch_times(facts, name) for name in facts.workers}
-        return {name: [median(own)] * len(own) for name, own in times.items() if len(own) >= MIN_FETCHES}
-
-    facts = worse.facts
-    if len(facts.conditions.queue_arguments) != 1 or facts.conditions.poll_intervals:
-        return None
-    fetches = usual_fetches(facts)
-    longest = max((own[0] for own in fetches.values()), default=0.0)
-    slow = {name: own for name, own in fetches.items() if own[0] > MAJORITY * longest}
-    extra = sum(map(sum, slow.values())) - sum(map(sum, usual_fetches(better.facts).values()))
-    if extra / worse.slots <= enough:
-        return None
-    average = fmean(seconds for name in slow for seconds in activity.fetch_times(facts, name))
-    return kinds.SlowDeliveries(tuple(facts.conditions.in_order(slow)), facts.workload_seconds(average))
 
 
 def _joining(better: Result, worse: Result, enough: float) -> Finding | None:
@@ -196,15 +134,8 @@ def _uneven_work(better: Result, worse: Result, busiest: str, enough: float) -> 
     idlest = min(others, key=facts.busy_per_slot.__getitem__)
     if activity.idle_share(facts, [idlest]) < MIN_IDLE_SHARE:
         return None
-    redelivered = sum(
-        facts.working_time(attempt)
-        for attempt in facts.attempts
-        if attempt.worker == busiest and attempt.redelivered
-    )
-    if redelivered / facts.conditions.slots_of(busiest) <= enough:
-        redelivered = 0.0
     work = facts.workload_seconds(facts.busy_seconds[busiest])
-    return kinds.UnevenWork(busiest, work, _idleness(facts, [idlest]), facts.workload_seconds(redelivered))
+    return kinds.UnevenWork(busiest, work, _idleness(facts, [idlest]))
 
 
 def _idleness(facts: RunFacts, workers: Sequence[str]) -> kinds.Idleness:
@@ -225,32 +156,113 @@ def _slow_workers(better: Result, worse: Result, workers: Sequence[str]) -> Find
 
 
 def _later_tasks(measure: Measure, better: Result, worse: Result, enough: float) -> Finding | None:
-    """Return what held up the tasks that are representative of the measure."""
-    facts = worse.facts
-    waits = [activity.task_wait(facts, task_id) for task_id in _representatives(measure, better, worse)]
-    slower = activity.slower_workers(facts)
-    is_slowness = any(
-        wait.attempt.worker in slower
-        and (wait.was_prefetched or wait.seconds <= enough)
-        and not wait.was_paused
-        for wait in waits
-    )
-    if (
-        is_slowness
-        and _saving(measure, better, worse, slower) > enough
-        and (cause := _slow_workers(better, worse, slower))
-    ):
+    """Return what held up the tasks that the measure depends on."""
+    slower = activity.slower_workers(worse.facts)
+    is_slowness = slower and _saving(measure, better, worse, slower) > enough
+    if is_slowness and (cause := _of_tasks(measure, better, worse, _slow_worker)):
         return cause
     # A smaller team needs no explanation.
     if worse.slots < better.slots:
         return None
-    # Most of the tasks that stand for an average must have waited for the same reason as the example.
-    causes = [
-        _wait(facts, wait, measure.group, enough)
-        for wait in waits
-        if bool(wait.idle_workers) == bool(waits[0].idle_workers) and wait.was_paused == waits[0].was_paused
+    return _of_tasks(measure, better, worse, _long_wait)
+
+
+class _Setback(NamedTuple):
+    """A task of the worse run that lost ``seconds`` against the task with ``rival_id`` in the better run."""
+
+    measure: Measure
+    better: Result
+    worse: Result
+    task_id: str
+    rival_id: str
+    seconds: float
+
+    @property
+    def enough(self) -> float:
+        return MAJORITY * self.seconds
+
+
+def _of_tasks(
+    measure: Measure, better: Result, worse: Result, cause_of: Callable[[_Setback], Finding | None]
+) -> Finding | None:
+    """Return the cause for the task that sets the measure.
+
+    For an average, the tasks with one kind of cause must have lost enough time together, and the worst is the example.
+    """
+    gap = measure.value(worse) - measure.value(better)
+    if not _is_average(measure):
+        return cause_of(
+            _Setback(measure, better, worse, _task_at(measure, worse), _task_at(measure, better), gap)
+        )
+    late = worse.facts.times.took
+    early = better.facts.times.took
+    task_ids = late.keys() & measure.group.task_ids(worse) if measure.group else late.keys()
+    setbacks = [
+        _Setback(measure, better, worse, task_id, rival_id, late[task_id] - early[rival_id])
+        for task_id, rival_id in _counterparts(better, worse).items()
+        if task_id in task_ids and late[task_id] > early.get(rival_id, inf)
     ]
-    return causes[0] if sum(map(bool, causes)) > MAJORITY * len(waits) else None
+    examples: dict[type[Finding], Finding] = {}
+    seconds: defaultdict[type[Finding], float] = defaultdict(float)
+    for setback in sorted(setbacks, key=lambda setback: -setback.seconds):
+        if finding := cause_of(setback):
+            kind = type(finding)
+            examples.setdefault(kind, finding)
+            seconds[kind] += setback.seconds
+            if seconds[kind] > MAJORITY * gap * len(task_ids):
+                return examples[kind]
+    return None
+
+
+def _late_retry(setback: _Setback) -> Finding | None:
+    facts = setback.worse.facts
+    pauses = _retry_pauses(facts, setback.task_id)
+    if sum(pauses) - sum(_retry_pauses(setback.better.facts, setback.rival_id)) <= setback.enough:
+        return None
+    return kinds.LateRetry(
+        facts.ledger.label(setback.task_id), len(pauses), facts.workload_seconds(sum(pauses))
+    )
+
+
+def _retry_pauses(facts: RunFacts, task_id: str) -> list[float]:
+    """Return the seconds from each of a task's failed attempts until its next one."""
+    attempts = [attempt for attempt in facts.attempts if attempt.task_id == task_id]
+    return [later.started - earlier.ended for earlier, later in pairwise(attempts) if earlier.how == "failed"]
+
+
+def _slow_worker(setback: _Setback) -> Finding | None:
+    """Return the cause if the task lost its time at a slower worker, rather than in the queue or in a pause."""
+    facts = setback.worse.facts
+    slower = activity.slower_workers(facts)
+    wait = activity.task_wait(facts, setback.task_id)
+    was_at_worker = wait.was_prefetched or wait.seconds <= setback.enough
+    if wait.attempt.worker not in slower or not was_at_worker or wait.was_paused:
+        return None
+    return _slow_workers(setback.better, setback.worse, slower)
+
+
+def _long_wait(setback: _Setback) -> Finding | None:
+    facts = setback.worse.facts
+    wait = activity.task_wait(facts, setback.task_id)
+    return _stale_loads(facts, wait, setback.enough) or _wait(
+        facts, wait, setback.measure.group, setback.enough
+    )
+
+
+def _stale_loads(facts: RunFacts, wait: TaskWait, enough: float) -> Finding | None:
+    """Return the cause if the task waited behind a streak of tasks that the producer had routed by old loads."""
+    settings = facts.conditions.strategy
+    if not facts.conditions.chooses_queues or not (settings.get("loads") == "api" or settings.get("refresh")):
+        return None
+    task_ids = [task.id for task in facts.tasks]
+    streaks = (
+        list(ids) for _, ids in groupby(task_ids, key=lambda task_id: facts.first_attempts[task_id].worker)
+    )
+    streak = next(streak for streak in streaks if wait.attempt.task_id in streak)
+    work = sum(wait.work.get(task_id, 0.0) for task_id in streak)
+    if len(streak) < MIN_STREAK or work / facts.conditions.slots_of(wait.attempt.worker) <= enough:
+        return None
+    return kinds.StaleLoads(len(streak))
 
 
 def _counterparts(better: Result, worse: Result) -> dict[str, str]:
@@ -269,20 +281,6 @@ def _saving(measure: Measure, better: Result, worse: Result, workers: Sequence[s
             finished[task_id] = times.ready[task_id] + better.facts.times.took[other_id]
     improved = TaskTimes(times.ready, started, finished, times.total, times.burst_tasks)
     return measure.value(worse) - measure.of_times(worse, improved)
-
-
-def _representatives(measure: Measure, better: Result, worse: Result) -> list[str]:
-    """Return the IDs of the tasks that stand for a measure: one for a percentile, and several for an average."""
-    if not _is_average(measure):
-        return [_task_at(measure, worse)]
-    lost = {
-        task_id: max(0.0, worse.facts.times.took[task_id] - better.facts.times.took[other_id])
-        for task_id, other_id in _counterparts(better, worse).items()
-        if measure.group is None or task_id in measure.group.task_ids(worse)
-    }
-    task_ids = sorted(lost, key=lost.__getitem__)
-    totals = list(accumulate(map(lost.__getitem__, task_ids)))
-    return [task_ids[bisect_left(totals, share * totals[-1])] for share in SAMPLES]
 
 
 def _is_average(measure: Measure) -> bool:
@@ -352,15 +350,11 @@ def _late_delivery(facts: RunFacts, wait: TaskWait, group: Group | None, enough:
         return None
     interval = facts.conditions.poll_intervals.get(worker, 0.0)
     if interval > enough:
-        return kinds.LateDelivery(_summary(facts, wait, group), worker, facts.workload_seconds(interval))
+        return kinds.LatePoll(_summary(facts, wait, group), worker, facts.workload_seconds(interval))
     slots = facts.conditions.slots_of(worker)
     used = activity.slots_used(facts, worker)
     if used < slots and wait.work:
         return kinds.UnusedSlots(worker, used, slots)
-    # At worst, this task and each one that the worker started before it needed a round trip.
-    round_trips = 1 + sum(facts.first_attempts[task_id].worker == worker for task_id in wait.started_first)
-    if round_trips * 2 * facts.conditions.latency > enough:
-        return kinds.LateDelivery(_summary(facts, wait, group), worker)
     return None
 
 

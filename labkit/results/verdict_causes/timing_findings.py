@@ -26,18 +26,14 @@ class Idleness(NamedTuple):
 
 @dataclass(frozen=True)
 class UnevenWork(Finding):
-    """One worker got ``seconds`` of work, which include the ``redelivered_seconds`` if those matter."""
+    """One worker got ``seconds`` of work."""
 
     worker: str
     seconds: float
     idleness: Idleness
-    redelivered_seconds: float = 0.0
 
     def text(self) -> str:
-        work = f"{duration(self.seconds)} of work"
-        if self.redelivered_seconds:
-            work += f", including {duration(self.redelivered_seconds)} of redelivered tasks"
-        return f"{worker_names([self.worker])} got {work}, while {self.idleness.text()}"
+        return f"{worker_names([self.worker])} got {duration(self.seconds)} of work, while {self.idleness.text()}"
 
 
 @dataclass(frozen=True)
@@ -86,28 +82,15 @@ class SlowWorkers(Finding):
 
 @dataclass(frozen=True)
 class SlowDeliveries(Finding):
-    """Before each task, these workers were idle for an average of ``seconds``, although it had been published."""
+    """Before each task, a worker was idle for an average of ``seconds``, although it had been published."""
 
-    workers: tuple[str, ...]
+    worker: str
     seconds: float
     is_polling: bool = False
 
     def text(self) -> str:
         how = "polling for" if self.is_polling else "waiting for RabbitMQ to deliver"
-        return f"{worker_names(self.workers)} spent an average of {duration(self.seconds)} {how} each task"
-
-
-@dataclass(frozen=True)
-class BacklogOnReconnecting(Finding):
-    """A worker got ``tasks`` of the ``remaining`` ones when it reconnected."""
-
-    worker: str
-    tasks: int
-    remaining: int
-
-    def text(self) -> str:
-        share = "all" if self.tasks == self.remaining else f"{self.tasks:,} of the"
-        return f"{worker_names([self.worker])} got {share} {self.remaining:,} remaining tasks as soon as it reconnected"
+        return f"{worker_names([self.worker])} spent an average of {duration(self.seconds)} {how} each task"
 
 
 @dataclass(frozen=True)
@@ -201,18 +184,29 @@ class PausedWorker(Finding):
 
 
 @dataclass(frozen=True)
-class LateDelivery(Finding):
-    """A task waited for a worker that had room, because of its ``poll_interval`` or, if that is 0, the latency."""
+class LatePoll(Finding):
+    """A task waited for a worker that had room, but polled only every ``interval`` seconds."""
 
     wait: Wait
     worker: str
-    poll_interval: float = 0.0
+    interval: float
 
     def text(self) -> str:
         worker = worker_names([self.worker])
-        if self.poll_interval:
-            return f"{self.wait.text()} because {worker} polled only every {duration(self.poll_interval)}"
-        return f"{self.wait.text()} for {worker} because of the network's latency"
+        return f"{self.wait.text()} because {worker} polled only every {duration(self.interval)}"
+
+
+@dataclass(frozen=True)
+class StaleLoads(Finding):
+    """Going by old loads, the producer chose the same queue ``streak`` times in a row."""
+
+    streak: int
+
+    def text(self) -> str:
+        return (
+            f"the producer's loads were out of date, so it published {self.streak:,} tasks in a row to the same"
+            " worker's queue"
+        )
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,6 @@ import pytest
 
 from labkit.results.finding import Finding
 from labkit.results.verdict_causes import failure_findings as failure
-from labkit.results.verdict_causes import routing_causes as routing
 from labkit.results.verdict_causes import scaling_findings as scaling
 from labkit.results.verdict_causes import timing_findings as timing
 from labkit.results.verdict_causes.cause import Cause
@@ -23,8 +22,8 @@ WORDS = {
     timing.UnevenWork(
         "Ada", 3.0, Idleness(("Ben",), 0.5)
     ): "Ada got 3.0 s of work, while Ben was idle 50% of the time",
-    timing.UnevenWork("Ada", 3.0, Idleness(("Ben",), 0.5, True), 1.0): (
-        "Ada got 3.0 s of work, including 1.0 s of redelivered tasks, while the slots of Ben were idle 50% of the time"
+    timing.UnevenWork("Ada", 3.0, Idleness(("Ben",), 0.5, True)): (
+        "Ada got 3.0 s of work, while the slots of Ben were idle 50% of the time"
     ),
     timing.OnlyOneWorker("Ada", BOTH): "Ada processed every task, while Ben and Cy got none",
     timing.LongTasksTogether(2, ADA, Idleness(BOTH, 0.8)): (
@@ -33,11 +32,9 @@ WORDS = {
     timing.SlowWorkers(ADA, 3, "b", 1): "Ada got 3 tasks despite being slower; “b” gave it 1",
     timing.SlowWorkers(BOTH, 1, "b", 0): "Ben and Cy got 1 task despite being slower; “b” gave them none",
     timing.SlowDeliveries(
-        ADA, 0.05
+        "Ada", 0.05
     ): "Ada spent an average of 50 ms waiting for RabbitMQ to deliver each task",
-    timing.SlowDeliveries(ADA, 0.05, True): "Ada spent an average of 50 ms polling for each task",
-    timing.BacklogOnReconnecting("Ada", 8, 8): "Ada got all 8 remaining tasks as soon as it reconnected",
-    timing.BacklogOnReconnecting("Ada", 6, 8): "Ada got 6 of the 8 remaining tasks as soon as it reconnected",
+    timing.SlowDeliveries("Ada", 0.05, True): "Ada spent an average of 50 ms polling for each task",
     timing.LittleLeftToJoin("Ben", 0, 0, "b", 3): (
         "no tasks were left in the queue when Ben joined, so it finished none, versus 3 with “b”"
     ),
@@ -54,8 +51,7 @@ WORDS = {
     timing.PausedWorker(
         WAIT, "Ada", 3.0
     ): "task 7 waited 4.0 s for Ada, which was paused for 3.0 s of that time",
-    timing.LateDelivery(WAIT, "Ada", 5.0): "task 7 waited 4.0 s because Ada polled only every 5.0 s",
-    timing.LateDelivery(WAIT, "Ada"): "task 7 waited 4.0 s for Ada because of the network's latency",
+    timing.LatePoll(WAIT, "Ada", 5.0): "task 7 waited 4.0 s because Ada polled only every 5.0 s",
     timing.BehindOtherGroups(Wait("7", 4.0, "short"), 8, ("long",), True): (
         "task 7, one of the short tasks, waited 4.0 s while the workers were mostly busy with 8 long tasks"
     ),
@@ -72,34 +68,24 @@ WORDS = {
     timing.BehindLaterTasks(WAIT, 1, "Ada"): (
         "task 7 waited 4.0 s in the prefetch buffer of Ada, while 1 newer task went first"
     ),
-    timing.NewcomerInEachRun(1, 1): "The new worker finished 1 task in each run",
-    timing.NewcomerInEachRun(2, 3): "The new worker finished 2 to 3 tasks in each run",
-    timing.NoWaiting(): "A worker was free for every task, so there was no waiting to reduce",
+    timing.LateRetry("7", 1, 8.0): "task 7 failed once, and waited 8.0 s to be retried",
+    timing.LateRetry("7", 3, 8.0): "task 7 failed 3 times, and waited 8.0 s to be retried",
+    timing.NoWaiting(): "Every task started almost immediately, so there was no waiting to reduce",
     timing.NoIdleTime(): "The workers were almost always busy in each run, so there was little idle time to use",
-    routing.JoinedAfterRouting(
-        ADA
-    ): "every task had already been published to another worker's queue when Ada joined",
-    routing.StaleLoads(12): (
-        "the producer's loads were out of date, so it published up to 12 tasks in a row to the same worker's queue"
-    ),
-    routing.WrongQueues(0.6): (
-        "tasks waited for the worker that the producer had chosen, although another worker was idle for 60% of that"
-        " time"
+    timing.StaleLoads(12): (
+        "the producer's loads were out of date, so it published 12 tasks in a row to the same worker's queue"
     ),
     failure.AcknowledgedEarly(ADA, True): (
         "tasks were acknowledged on delivery, so RabbitMQ couldn't redeliver the ones that Ada left unfinished"
     ),
-    failure.AcknowledgedEarly(ADA, False, True): (
+    failure.AcknowledgedEarly(ADA, False): (
         "tasks were acknowledged before the work was done, so RabbitMQ couldn't redeliver the ones that Ada left"
-        " unfinished after a scale-down"
+        " unfinished"
     ),
     failure.NeverAcknowledged(): "the workers never acknowledged their tasks",
     failure.NoConsumerLeft(): "no worker was left to process the remaining tasks",
     failure.NoConsumerLeft(BOTH, 1): "no worker was left to consume from the queue of Ben and Cy",
     failure.NoConsumerLeft(BOTH, 2): "no worker was left to consume from the queues of Ben and Cy",
-    failure.QueueLimits(tuple(failure.QUEUE_LIMITS)): (
-        "some tasks were never delivered, probably because of a queue's message TTL, length limit or size limit"
-    ),
     failure.LostAcknowledgements(2, 0): (
         "the broker hadn't yet stored 2 acknowledgements when it went down, so RabbitMQ redelivered those tasks"
     ),
@@ -150,15 +136,6 @@ WORDS = {
     scaling.RunningTasksUncounted(7.0): (
         "a running task isn't counted as ready, so the scaler had too few workers for 7.0 s"
     ),
-    scaling.LateWorkers(1.0, 2.0): (
-        "the scaler had too few workers for 1.0 s while its counts lagged behind the queue, and for 2.0 s while new"
-        " ones started"
-    ),
-    scaling.LateWorkers(0.0, 2.0): "the scaler had too few workers for 2.0 s while new ones started",
-    scaling.HighTarget(10.0, 5): (
-        "tasks waited because the scaler's target is 10 messages per worker, and it never ran more than 5 workers"
-    ),
-    scaling.AtMaximum(4): "tasks waited because the scaler was at its maximum of 4 workers",
 }
 
 
@@ -169,6 +146,6 @@ def test_the_words_for_a_finding(finding):
 
 
 def test_every_kind_is_listed():
-    modules = {module.__name__ for module in (failure, routing, scaling, timing)}
+    modules = {module.__name__ for module in (failure, scaling, timing)}
     kinds = {kind for kind in Finding.__subclasses__() if kind.__module__ in modules}
     assert kinds <= set(map(type, WORDS))

@@ -6,12 +6,11 @@ import pytest
 from support.results import simulated_runs
 from support.results.simulated_runs import fault, in_turns, scripted, simulated, workload
 
+from labkit.compare import simulate
 from labkit.ledger import Kind
-from labkit.ledger.routing import Subscription
 from labkit.results import Comparison
 from labkit.results.ranking.focus import Group, class_of, key_of
 from labkit.results.ranking.measures import (
-    BURST_TIME,
     FINISH_95,
     FINISH_MEAN,
     LONGEST_WAIT,
@@ -25,14 +24,16 @@ from labkit.results.verdict_causes.timing_findings import Idleness, Wait
 pytestmark = pytest.mark.quick
 
 TEAM = ["Ada", "Ben", "Cy"]
-ONE_QUEUE = {"queue_arguments": {"tasks": {}}}
 
 
 def cause(worse, better, measure=TOTAL_TIME, *, gap=None):
     """Return the finding about the worse run. With a ``gap``, pretend that it lost by that many seconds."""
     if gap is not None:
         value = measure.value(worse)
-        measure = replace(measure, value=lambda result: value if result is worse else value - gap)
+        read = measure.of_times
+        measure = replace(
+            measure, of_times=lambda result, times: read(result, times) if result is worse else value - gap
+        )
     found = timing_causes.of_difference(measure, better, worse)
     assert found is None or found.strategies == (worse.name,)
     return found and found.finding
@@ -153,15 +154,6 @@ def test_a_lone_worker_is_not_compared_with_colleagues_who_are_gone():
     assert cause(worse, pinned("b", tasks, "AB")) is None
 
 
-def test_redelivered_work_is_mentioned_if_it_is_most_of_the_gap():
-    tasks = workload(1.0, 1.0, 1.0)
-    attempts = [(1, "Ben", 0, 0, 1), (2, "Ada", 0, 0, 1), (3, "Ada", 1, 1, 2), (1, "Ada", 2, 2, 3)]
-    worse = scripted("a", tasks, attempts)
-    better = simulated("b", tasks, 2, speeds=[4, 4])
-    assert cause(worse, better, gap=1.999) == kinds.UnevenWork("Ada", 3, idle("Ben", 2 / 3), 1)
-    assert cause(worse, better, gap=2) == kinds.UnevenWork("Ada", 3, idle("Ben", 2 / 3), 0)
-
-
 def test_long_tasks_that_came_back_are_not_blamed_on_the_dispatch():
     tasks = workload(2.0, 2.0, 1.0)
     attempts = [(1, "Ada", 0, 0, 2), (2, "Ada", 0, 2, 4), (2, "Ada", 4, 4, 6), (3, "Ben", 0, 0, 1)]
@@ -184,7 +176,7 @@ def test_no_cause_is_given_if_the_workers_hide_when_they_start():
     attempts = [(number, "Ada", 0, None, number, [Kind.ACKNOWLEDGED]) for number in (1, 2)]
     hidden = scripted("a", tasks, attempts, modes={"Ada": "foreign", "Ben": "foreign"})
     assert cause(hidden, simulated("b", tasks, 2)) is None
-    assert timing_causes.of_tie([hidden, hidden]) is None
+    assert timing_causes.of_tie(TOTAL_TIME, [hidden, hidden]) is None
 
 
 # --- the total time: deliveries --------------------------------------------------------------
@@ -195,77 +187,18 @@ def test_round_trips_are_blamed_for_the_time_that_they_added(about, is_polling):
     tasks = workload(*[1.0] * 4)
     worse = simulated("a", tasks, ["Ada"], fetch=0.5, about={**about, "speed_up": 10})
     better = simulated("b", tasks, ["Ada"], fetch=0.125)
-    assert_explains(1.5, kinds.SlowDeliveries(("Ada",), 5, is_polling), worse, better)
+    assert_explains(1.5, kinds.SlowDeliveries("Ada", 5, is_polling), worse, better)
 
 
 @pytest.mark.parametrize(("worse", "better", "seconds"), [("AAAAB", "BBAAB", 1.5), ("AAABB", "AAAAB", 1)])
 def test_more_tasks_are_not_mistaken_for_slower_deliveries(worse, better, seconds):
     tasks = workload(*[1.0] * 5)
     results = pinned("a", tasks, worse, fetch=0.5), pinned("b", tasks, better, fetch=0.125)
-    assert cause(*results, gap=2 * seconds - 0.001) == kinds.SlowDeliveries(("Ada",), 0.5)
+    assert cause(*results, gap=2 * seconds - 0.001) == kinds.SlowDeliveries("Ada", 0.5)
     assert not isinstance(cause(*results, gap=2 * seconds + 0.001), kinds.SlowDeliveries)
 
 
-def far_away(name, fetches, count=3, **about):
-    """Return a run in which these workers wait before each of their tasks, and Cy, who never waits, ends last."""
-    attempts = [(1, "Cy", 0, 0, 20)]
-    for worker, fetch in fetches.items():
-        for turn in range(count):
-            start = turn * (fetch + 1) + fetch
-            attempts.append((len(attempts) + 1, worker, start, start, start + 1))
-    return scripted(name, workload(*[1.0] * len(attempts)), attempts, **about)
-
-
-@pytest.mark.parametrize(
-    ("fetch", "seconds", "expected"),
-    [(1, 1.5, kinds.SlowDeliveries(("Ada",), 2)), (1.5, 3, kinds.SlowDeliveries(("Ada", "Ben"), 1.75))],
-)
-def test_slow_deliveries_to_some_workers_explain_a_run_that_another_worker_ends(fetch, seconds, expected):
-    worse = far_away("a", {"Ada": 2, "Ben": fetch}, **ONE_QUEUE)
-    better = far_away("b", {"Ada": 0.25, "Ben": 0.25})
-    assert cause(worse, better, gap=2 * seconds - 0.001) == expected
-    assert cause(worse, better, gap=2 * seconds) is None
-
-
-@pytest.mark.parametrize(
-    "changes",
-    [{"count": 2}, {"queue_arguments": {"one": {}, "two": {}}}, {"poll_intervals": {"Ada": 1}}],
-)
-def test_other_workers_deliveries_count_only_after_several_from_a_shared_queue(changes):
-    worse = far_away("a", {"Ada": 2}, **{**ONE_QUEUE, **changes})
-    assert cause(worse, far_away("b", {"Ada": 0}), gap=0.1) is None
-
-
 # --- the total time: workers that come and go ------------------------------------------------
-
-
-def reconnecting(batch, *, lag=0.0, ben_starts=True):
-    """Return a run in which Ada reconnects after 2 s and gets some of the last four tasks. Ben gets the rest."""
-    attempts = [(1, "Ada", 0, 0, 1), (2, "Ben" if ben_starts else "Ada", 0, 1, 2)]
-    attempts += [(3 + turn, "Ada", 2 + lag, 3 + turn, 4 + turn) for turn in range(batch)]
-    attempts += [(number, "Ben", 2, 2, 2.5) for number in range(3 + batch, 7)]
-    events = [(1.5, Kind.DISCONNECTED, None, "Ada"), (2, Kind.CONNECTED, None, "Ada")]
-    return scripted("a", workload(*[1.0] * 6), attempts, events, modes={"Ben": "manual"})
-
-
-@pytest.mark.parametrize(("batch", "seconds"), [(4, 2), (2, 0.5)])
-def test_a_worker_that_gets_the_backlog_when_it_reconnects(batch, seconds):
-    worse = reconnecting(batch, lag=0.25)
-    for name in ("Ada", "Ben"):
-        worse.run.ledger.routing.roster.amend(name, subscription=Subscription("tasks", 1))
-    better = simulated("b", workload(*[1.0] * 6), 2)
-    assert cause(worse, better, gap=2 * seconds - 0.001) == kinds.BacklogOnReconnecting("Ada", batch, 4)
-    assert not isinstance(cause(worse, better, gap=2 * seconds), kinds.BacklogOnReconnecting)
-
-
-def test_reconnecting_is_blamed_only_for_a_batch_from_a_queue_that_was_shared():
-    own_queues = reconnecting(4)
-    for name, queue in [("Ada", "one"), ("Ben", "two")]:
-        own_queues.run.ledger.routing.roster.amend(name, subscription=Subscription(queue, 1))
-    better = simulated("b", workload(*[1.0] * 6), 2)
-    late = reconnecting(4, lag=0.3)
-    for worse in (own_queues, late, reconnecting(4, ben_starts=False), reconnecting(1)):
-        assert not isinstance(cause(worse, better, gap=0.01), kinds.BacklogOnReconnecting)
 
 
 def joined(name, delivered_early, newcomer_tasks):
@@ -320,7 +253,7 @@ def in_rounds(name, *, used=4, fetch=0.0):
 
 def test_why_a_pool_was_slower():
     assert_explains(7, kinds.UnusedSlots("Ada", 1, 4), in_rounds("a", used=1), in_rounds("b"))
-    assert_explains(1, kinds.SlowDeliveries(("Ada",), 0.5), in_rounds("a", fetch=0.5), in_rounds("b"))
+    assert_explains(1, kinds.SlowDeliveries("Ada", 0.5), in_rounds("a", fetch=0.5), in_rounds("b"))
 
 
 @pytest.mark.parametrize("delivered", [0, 4])
@@ -369,23 +302,13 @@ def test_a_paused_worker_is_not_called_idle():
     [
         ({"poll_intervals": {"Ada": 0.375}}, 0.375, 0.375),
         ({"poll_intervals": {"Ada": 2}}, 0.5, 2),
-        ({"latency": 0.1875}, 0.375, 0),
-        ({"latency": 0.1875, "poll_intervals": {"Ada": 0.125}}, 0.375, 0),
     ],
 )
 def test_a_task_that_waits_although_its_worker_is_free(about, seconds, interval):
     tasks = workload(*[{"cost": 0.125, "delay": 1.0}] * 3)
     worse = simulated("a", tasks, ["Ada"], fetch=0.5, about=about)
-    expected = kinds.LateDelivery(Wait("1", 0.5), "Ada", interval)
+    expected = kinds.LatePoll(Wait("1", 0.5), "Ada", interval)
     assert_explains(seconds, expected, worse, simulated("b", tasks, 1), FINISH_95)
-
-
-def test_the_latency_is_blamed_for_a_round_trip_per_task_that_the_worker_started():
-    tasks = workload(*[0.125] * 6)
-    worse = pinned("a", tasks, "ABABAB", fetch=0.5, about={"latency": 0.1875})
-    expected = kinds.LateDelivery(Wait("5", 1.75), "Ada")
-    assert_explains(3 * 0.375, expected, worse, simulated("b", tasks, 2), LONGEST_WAIT)
-    assert cause(pinned("a", tasks, "ABABAB", fetch=0.5), simulated("b", tasks, 2), LONGEST_WAIT) is None
 
 
 @pytest.mark.parametrize(("assign", "holder"), [(None, ""), (in_turns(1), "Ada")])
@@ -474,14 +397,6 @@ def test_a_task_that_simply_had_to_wait_its_turn_has_no_other_cause():
     assert cause(simulated("a", tasks, 1, overrun=1.0), simulated("b", tasks, 1), LONGEST_WAIT) is None
 
 
-def test_the_typical_burst_is_explained_by_its_last_task():
-    bursts = [[{"cost": cost, "delay": 30.0}, 0.125, 2.0, 0.125] for cost in (1.0, 2.0, 9.0)]
-    tasks = workload(*(spec for burst in bursts for spec in burst))
-    turns = simulated("a", tasks, TEAM[:2], assign=in_turns(2))
-    found = cause(turns, simulated("b", tasks, TEAM[:2]), BURST_TIME)
-    assert found == kinds.IdleElsewhere(Wait("7", 2), "Ada", True, "Ben", 1.75)
-
-
 def losing(*losses):
     """Return two runs in which each task loses these seconds: waiting for Ada or, if negative, by taking longer."""
     tasks = workload(*[{"cost": 1.0, "delay": 20.0}] * len(losses))
@@ -494,15 +409,67 @@ def losing(*losses):
 @pytest.mark.parametrize(
     ("losses", "example"),
     [
-        ((5, 3, 4, 0, 0, 0), Wait("3", 4)),
+        ((5, 3, 4, 0, 0, 0), Wait("1", 5)),
         ((1, 2, 8), Wait("3", 8)),
-        ((-3.75, -4.25, 4, 3.5, 4.5), Wait("3", 4)),
-        ((-3.75, -4.25, 4, -3.5, 4.5), None),
-        ((3.75, 4.25, -4, 3.5, 4.5), None),
+        ((-3, -4, 4, 3.5), Wait("3", 4)),
+        ((-3, -4, 4, 3), None),
     ],
 )
-def test_an_average_is_explained_by_a_typical_loss_that_most_others_resemble(losses, example):
-    assert cause(*losing(*losses), FINISH_MEAN) == (example and kinds.LateDelivery(example, "Ada", 9))
+def test_an_average_is_explained_by_the_worst_of_the_tasks_that_lost_most_of_the_time(losses, example):
+    assert cause(*losing(*losses), FINISH_MEAN) == (example and kinds.LatePoll(example, "Ada", 9))
+
+
+def retried(name, pause, work):
+    attempts = [
+        (1, "Ada", 0, 0, 1, [Kind.FAILED, Kind.REQUEUED]),
+        (1, "Ada", 1 + pause, 1 + pause, 1 + pause + work),
+    ]
+    return scripted(name, workload(1.0), attempts)
+
+
+@pytest.mark.parametrize("measure", [TOTAL_TIME, FINISH_95, FINISH_MEAN])
+@pytest.mark.parametrize(
+    ("pause", "work", "is_blamed"), [(8, 1, True), (8, 6.9, True), (8, 7, False), (2, 2, False)]
+)
+def test_a_late_retry_is_blamed_only_for_the_delay_that_the_better_run_did_not_have(
+    measure, pause, work, is_blamed
+):
+    expected = kinds.LateRetry("1", 1, pause) if is_blamed else None
+    assert cause(retried("a", pause, work), retried("b", 2, 1), measure) == expected
+
+
+@pytest.mark.parametrize(
+    ("count", "strategy", "is_blamed"),
+    [(8, {"refresh": 1}, True), (8, {"loads": "api"}, True), (7, {"loads": "api"}, False), (8, {}, False)],
+)
+def test_old_loads_are_blamed_only_for_a_wait_behind_a_long_streak(count, strategy, is_blamed):
+    tasks = workload(*[1.0] * count)
+    results = (
+        pinned("a", tasks, "A" * count, about={"chooses_queues": True, "strategy": strategy}),
+        simulated("b", tasks, 2),
+    )
+    if is_blamed:
+        assert_explains(7, kinds.StaleLoads(8), *results, FINISH_95)
+    else:
+        assert isinstance(cause(*results, FINISH_95), kinds.IdleElsewhere)
+
+
+@pytest.mark.parametrize(
+    ("scenario", "kind"),
+    [
+        ("uneven", kinds.LongTasksTogether),
+        ("slow-worker", kinds.SlowWorkers),
+        ("latency", kinds.SlowDeliveries),
+        ("short-behind-long", kinds.BehindOtherGroups),
+        ("flood", kinds.BehindOtherGroups),
+        ("order", kinds.OnlyOneWorker),
+        ("pool", kinds.IdleElsewhere),
+        ("herd", kinds.StaleLoads),
+    ],
+)
+def test_a_built_in_scenario_has_the_cause_that_it_teaches(scenario, kind):
+    verdict = simulate(scenario=scenario).verdict
+    assert isinstance(cause(verdict.rival, verdict.winners[0], verdict.deciding), kind)
 
 
 # --- ties ------------------------------------------------------------------------------------
@@ -518,20 +485,13 @@ def test_an_average_is_explained_by_a_typical_loss_that_most_others_resemble(los
 )
 def test_a_tie_is_explained_if_there_was_nothing_to_gain(tasks, expected):
     results = (simulated("a", tasks, 2), simulated("b", tasks, 2))
-    assert timing_causes.of_tie(results) == expected
+    assert timing_causes.of_tie(TOTAL_TIME, results) == expected
     assert expected is None or expected.text() in Comparison(results).text
 
 
-@pytest.mark.parametrize(("speed_up", "expected"), [(1, kinds.NoWaiting()), (1.1, None)])
-def test_a_wait_counts_in_the_workload_s_own_time(speed_up, expected):
-    tasks = workload(0.125, {"cost": 0.125, "delay": 1.0})
-    waiting = scripted("a", tasks, [(1, "Ada", 0, 0.05, 0.2), (2, "Ada", 1, 1, 1.2)], speed_up=speed_up)
-    assert timing_causes.of_tie([simulated("b", tasks, 1), waiting]) == expected
-
-
-def test_a_tie_still_says_what_a_new_worker_did():
-    assert timing_causes.of_tie([joined("a", 1, 3), joined("b", 1, 2)]) == kinds.NewcomerInEachRun(2, 3)
-    assert timing_causes.of_tie([joined("a", 6, 0), simulated("b", workload(1.0), 2)]) is None
+def test_busy_workers_explain_only_a_tie_on_the_total_time():
+    results = [simulated(name, workload(*[1.0] * 12), 2) for name in "ab"]
+    assert timing_causes.of_tie(FINISH_MEAN, results) is None
 
 
 def test_dispatch_is_not_blamed_if_the_two_runs_had_different_programs():

@@ -1,12 +1,11 @@
 """Why tasks went missing, were processed twice or finished out of order is taken from the run."""
 
 import pytest
-from support.results.simulated_runs import fault, scripted, simulated, workload
+from support.results.simulated_runs import fault, scripted, workload
 
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
 from labkit.results import Comparison
-from labkit.results.run_facts.scaling import Scaling, Shift
 from labkit.results.verdict_causes import failure_causes
 from labkit.results.verdict_causes import failure_findings as kinds
 from labkit.results.verdict_causes.cause import Cause, attributed
@@ -32,15 +31,6 @@ def test_tasks_that_are_lost_with_their_worker(mode, early_ack):
     assert missing(result) == kinds.AcknowledgedEarly(("Ada",), mode == "automatic")
     assert missing(result).text() in Comparison((result,)).text
     assert missing(scripted("a", workload(1.0, 1.0), attempts, events, modes={"Ada": mode})) is None
-
-
-@pytest.mark.parametrize(("dismissed", "was_scale_down"), [(2, True), (2.5, False)])
-def test_lost_tasks_are_put_down_to_a_scale_down_only_if_there_was_one(dismissed, was_scale_down):
-    record = Scaling(0.0, (), (Shift("Ada", 0, dismissed, 2),)).to_about()
-    attempts = [(1, "Ada", 0, 0, 2, ()), (2, "Ada", 0, None, 2, ())]
-    events = [(2, Kind.CRASHED, None, "Ada")]
-    result = scripted("a", workload(4, 4), attempts, events, modes={"Ada": "automatic"}, scaling=record)
-    assert missing(result) == kinds.AcknowledgedEarly(("Ada",), True, was_scale_down)
 
 
 def stranded(name, queues, gone=("Ada",), what="stop", lost=0, **about):
@@ -81,27 +71,6 @@ def test_the_first_cause_is_given_for_all_strategies_that_share_it():
     forgetful = stranded("c", [[]], strategy={"ack": "forgotten"})
     results = [stranded("a", [[]]), stranded("b", [["Ada"]]), forgetful, stranded("d", [["Ada"]])]
     assert failure_causes.of_missing_tasks(results) == Cause(("b", "d"), kinds.NoConsumerLeft(("Ada",), 1))
-
-
-def limited(arguments, **missing):
-    about = {"queue_arguments": {"tasks": dict.fromkeys(arguments, 5)}}
-    return simulated("a", workload(*[1.0] * 4), 1, about=about, **missing)
-
-
-@pytest.mark.parametrize("arguments", [("x-message-ttl",), ("x-max-length", "x-max-length-bytes")])
-def test_tasks_that_a_queue_dropped(arguments):
-    assert missing(limited(arguments, lost=2, stranded=1)) == kinds.QueueLimits(arguments)
-    assert missing(limited(arguments, lost=1, stranded=1)) is None
-    assert missing(limited(["x-max-priority"], lost=1)) is None
-
-
-def test_a_limit_is_not_blamed_if_the_broker_went_down():
-    events = [*OUTAGE, (3, Kind.LOST, 2, None)]
-    arguments = {"tasks": {"x-message-ttl": 5}}
-    assert (
-        missing(scripted("a", workload(1.0, 1.0), [(1, "Ada", 0, 0, 1)], events, queue_arguments=arguments))
-        is None
-    )
 
 
 # --- duplicates ------------------------------------------------------------------------------

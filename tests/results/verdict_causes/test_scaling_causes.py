@@ -1,22 +1,16 @@
-"""What a scaler got wrong, and why it had too few workers, for runs whose times are exact."""
+"""What a scaler got wrong, for runs whose times are exact."""
 
 import math
-from dataclasses import replace
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
-from support.results.simulated_runs import fault, scripted, simulated, workload
+from support.results.simulated_runs import scripted, workload
 
 from labkit.ledger import Kind
 from labkit.results import Comparison
-from labkit.results.ranking.focus import Group, class_of
-from labkit.results.ranking.measures import TOTAL_TIME, task_measure
-from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS, Reading, ScalerSettings, Scaling, Shift
-from labkit.results.verdict_causes import scaling_causes, timing_causes
+from labkit.results.run_facts.scaling import NO_API, NO_PROGRESS, Reading, Scaling, Shift
+from labkit.results.verdict_causes import scaling_causes
 from labkit.results.verdict_causes import scaling_findings as kinds
 from labkit.results.verdict_causes.cause import Cause
-from labkit.results.verdict_causes.scaling_shortage import Reason, shortage
 
 pytestmark = pytest.mark.quick
 
@@ -33,13 +27,6 @@ def scaled(tasks, attempts, shifts, readings=(), events=(), *, late=None, gave_u
 
 def mistake(result):
     return scaling_causes.mistake(result.facts)
-
-
-def cause(worse, better, gap=None, measure=TOTAL_TIME):
-    if gap is not None:
-        measure = replace(measure, value=lambda result: gap if result is worse else 0)
-    found = timing_causes.of_difference(measure, better, worse)
-    return found and found.finding
 
 
 # --- busy workers that were removed ----------------------------------------------------------
@@ -150,7 +137,6 @@ def test_how_long_the_api_was_missing():
 # --- too few workers -------------------------------------------------------------------------
 
 TWO = workload(8, 8)
-FIXED = simulated("b", TWO, 2)
 
 
 def one_by_one(seen=1, **settings):
@@ -159,123 +145,24 @@ def one_by_one(seen=1, **settings):
     return scaled(TWO, attempts, [("Ada", 0)], [(0, 0, 0, 1), (seen, 1, 1, 1), (9, 0, 1, 1)], **settings)
 
 
-def catching_up(seen, connected):
-    """The scaler asks for Ben when it has ``seen`` the second task, and Ben starts on it as soon as he connects."""
-    attempts = [(1, "Ada", 0, 0, 8), (2, "Ben", connected, connected, connected + 8)]
-    readings = [(0, 0, 0, 1), (seen, 1, 1, 2)]
-    return scaled(TWO, attempts, [("Ada", 0), ("Ben", seen)], readings, late={"Ben": connected})
-
-
 @pytest.mark.parametrize(
-    ("worse", "seconds", "expected"),
+    ("options", "seconds"),
     [
-        (one_by_one(metric="ready"), 7, kinds.RunningTasksUncounted(7)),
-        (one_by_one(metric="ready", about={"speed_up": 2}), 7, kinds.RunningTasksUncounted(14)),
-        (one_by_one(target=2), 8, kinds.HighTarget(2, 1)),
-        (one_by_one(target=2, metric="ready"), 8, kinds.HighTarget(2, 1)),
-        (one_by_one(max_workers=1), 8, kinds.AtMaximum(1)),
-        (one_by_one(max_workers=1, metric="ready"), 8, kinds.AtMaximum(1)),
-        (catching_up(1, 3), 3, kinds.LateWorkers(1, 2)),
-        (catching_up(0, 3), 3, kinds.LateWorkers(0, 3)),
+        ({}, 7),
+        ({"about": {"speed_up": 2}}, 14),
+        ({"seen": 3.5}, 4.5),
+        ({"seen": 4}, None),
+        ({"metric": "total"}, None),
+        ({"target": 2}, None),
+        ({"max_workers": 1}, None),
     ],
 )
-def test_why_a_scaler_had_too_few_workers(worse, seconds, expected):
-    assert cause(worse, FIXED) == cause(worse, FIXED, 2 * seconds - 0.001) == expected
-    assert cause(worse, FIXED, 2 * seconds) is None
-    assert cause(worse, FIXED).text() in Comparison((worse, FIXED)).text
-    assert mistake(worse) == (expected if isinstance(expected, kinds.RunningTasksUncounted) else None)
-
-
-@pytest.mark.parametrize(
-    ("seen", "expected"), [(3.5, kinds.RunningTasksUncounted(4.5)), (4, None), (7, None)]
-)
-def test_the_metric_is_blamed_only_for_most_of_the_shortage(seen, expected):
-    result = one_by_one(seen, metric="ready")
-    assert mistake(result) == cause(result, FIXED, 1) == expected
-
-
-def test_a_delay_that_both_scalers_had_explains_nothing():
-    assert cause(catching_up(1, 3), catching_up(2, 3), 1) is None
-    assert cause(catching_up(1, 4), catching_up(2, 3)) == kinds.LateWorkers(1, 3)
-
-
-def test_the_size_is_not_blamed_for_other_differences():
-    worse = one_by_one(max_workers=1, about={"speeds": {"Ada": 1}})
-    of_class = task_measure("median", "wait", Group("all", class_of, frozenset([""])))
-    assert cause(worse, simulated("b", TWO, 1), 1) is None
-    assert cause(worse, simulated("b", TWO, 2, speeds=[2, 2])) is None
-    assert cause(worse, simulated("b", TWO, 2, about={"faults": [fault("pause", "worker-1")]})) is None
-    assert cause(worse, FIXED, 1, of_class) is None
-    assert cause(simulated("b", TWO, 1), catching_up(0, 1)) is None
-    assert timing_causes.of_tie([catching_up(0, 0)] * 2) is None
-
-
-def test_interruptions_explain_the_total_time_if_they_set_the_last_task_back():
-    better = simulated("b", workload(10, 10), 2)
-    assert cause(flapping(), better, 15.999) == kinds.BusyWorkersRemoved(1, 2, 4)
-    assert cause(flapping(), better, 16) is None
-    assert cause(flapping(first_ends=21), better, 1) is None
-    assert cause(flapping(), better, 1, task_measure("median", "wait")) is None
-
-
-def test_a_maximum_that_was_never_reached_is_not_blamed():
-    tasks = workload(*[1] * 8)
-    attempts = [(number, "Ada", number - 1, number - 1, number) for number in range(1, 9)]
-    assert cause(scaled(tasks, attempts, [("Ada", 0)], max_workers=2), simulated("b", tasks, 8)) is None
-
-
-def test_a_pool_needs_fewer_workers():
-    tasks = workload(*[8] * 5)
-    attempts = [(number + 1, "Ada", *[number // 2 * 8] * 2, number // 2 * 8 + 8) for number in range(5)]
-    result = scaled(tasks, attempts, [("Ada", 0)], max_workers=1, about={"slots": {"Ada": 2}})
-    assert shortage(result.facts).missing([Reason.MAXIMUM]) == 2 * 8 + 8
-    assert shortage(result.facts, 4).missing([Reason.MAXIMUM]) == 8 + 8
-
-
-def test_a_worker_that_is_leaving_takes_no_more_tasks():
-    attempts = [(1, "Ada", 0, 0, 8), (2, "Ben", 5, 5, 13)]
-    shifts = [("Ada", 0, 1, 8), ("Ben", 3)]
-    lack = shortage(scaled(TWO, attempts, shifts, late={"Ben": 5}).facts)
-    assert (lack.seconds([Reason.LAG]), lack.seconds([Reason.STARTUP])) == (3, 2)
-    assert lack.missing(list(Reason)) == 5
-
-
-@given(
-    st.lists(st.integers(0, 3), min_size=1, max_size=8),
-    st.integers(1, 4),
-    st.integers(1, 4),
-    st.integers(1, 6),
-)
-def test_the_missing_workers_agree_with_a_count_in_every_second(delays, workers, target, most):
-    tasks = workload(*({"cost": 3, "delay": delay} for delay in [0, *delays]))
-    fixed = simulated("a", tasks, workers).facts
-    attempts = [
-        (int(span.task_id[2:]), span.worker, span.started, span.started, span.ended)
-        for span in fixed.attempts
-    ]
-    shifts = [(worker, 0) for worker in fixed.workers]
-    result = scaled(
-        tasks, attempts, shifts, late=dict.fromkeys(fixed.workers, 0), target=target, max_workers=4
+def test_the_metric_is_blamed_if_it_cost_a_worker_for_most_of_the_time_that_tasks_queued(options, seconds):
+    assert mistake(one_by_one(**{"metric": "ready", **options})) == (
+        seconds and kinds.RunningTasksUncounted(seconds)
     )
-    lack = shortage(result.facts, most)
-    times = fixed.times
-    queued = [
-        sum(times.ready[task.id] <= second < times.started[task.id] for task in tasks) for second in range(60)
-    ]
-    assert lack.queued_seconds == sum(map(bool, queued))
-    assert lack.missing(list(Reason)) == sum(max(0, min(count, most - workers)) for count in queued)
-    beyond = sum(max(0, min(count + workers, most) - 4) for count in queued)
-    assert lack.missing([Reason.MAXIMUM]) == beyond
-
-
-@pytest.mark.parametrize(
-    ("fewest", "target", "messages", "wanted"),
-    [(0, 1, 0, 0), (2, 1, 1, 2), (0, 1e12, 1, 1), (0, 2, 5, 3), (0, 0.7, 21, 30), (0, 1, 99, 40)],
-)
-def test_the_size_that_a_scaler_wants(fewest, target, messages, wanted):
-    assert ScalerSettings(fewest, 40, target, False).wanted(messages) == wanted
 
 
 @pytest.mark.parametrize("setting", ["min_workers", "max_workers", "target"])
 def test_a_record_without_the_scaler_s_settings_gives_no_cause(setting):
-    assert cause(one_by_one(metric="ready", **{setting: math.nan}), FIXED) is None
+    assert mistake(one_by_one(metric="ready", **{setting: math.nan})) is None
