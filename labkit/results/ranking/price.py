@@ -46,7 +46,7 @@ def largest_price(
     if not prices:
         return None
     # Any wait is many times as long as a wait of almost zero, so the average task sets the scale for short times.
-    min_seconds = max(NOISE_SECONDS, fmean(winners[0].facts.work.values()))
+    min_seconds = max(NOISE_SECONDS, fmean(prices[0].winner.facts.work.values() or [0.0]))
 
     def growth(price: Price) -> float:
         before = price.measure.value(price.other)

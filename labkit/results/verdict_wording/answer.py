@@ -16,11 +16,11 @@ from labkit.results.verdict_wording.circumstances import names
 MAX_WINNERS_NAMED = 2  # in a headline
 CANNOT_TELL = "the lab can't tell which strategy is better"
 TIE = "It's a tie"
-# What the strategies did that have a count of zero
-FLAWLESS = {
-    UNDONE.heading: "finished every task",
-    OUT_OF_ORDER.heading: "kept every task in order",
-    DUPLICATES.heading: "did no task twice",
+# What the strategies did that were best at a count: if it was zero, and otherwise
+_BEST_AT: dict[Measure, tuple[str, str]] = {
+    UNDONE: ("finished every task", "left the fewest tasks undone"),
+    OUT_OF_ORDER: ("kept every task in order", "had the fewest tasks out of order"),
+    DUPLICATES: ("had no duplicates", "had the fewest duplicates"),
 }
 _DOUBTS = {
     "speed-up": "it's too close to tell at this speed-up",
@@ -43,15 +43,19 @@ def answer(verdict: Verdict) -> str:
     measure = verdict.deciding
     if not winners:
         return "No task was finished"
-    if len(verdict.results) == 1:
+    if measure.group is not None and measure.amount(winners[0]) is None:
+        return f"{_scope(verdict)}{names(winners)} finished none of {measure.group.tasks_name}"
+    if len(verdict.ranked) == 1:
         return _single(winners[0], measure)
     number = measure.phrase(shared_text(measure, winners))
     if verdict.rival is None:
         return f"{TIE}, with {number}"
     subject = names(winners) if len(winners) <= MAX_WINNERS_NAMED else f"{len(winners)} strategies"
     verb = "won" if len(winners) == 1 else "tied for first"
-    rival = f"{measure.text(verdict.rival)} with {quoted(verdict.rival.name)}"
-    return f"{_scope(verdict)}{subject} {verb} with {number}, versus {rival}"
+    contrast = f"versus {measure.text(verdict.rival)} with {quoted(verdict.rival.name)}"
+    if measure.amount(verdict.rival) is None:
+        contrast = f"while {quoted(verdict.rival.name)} finished none of those tasks"
+    return f"{_scope(verdict)}{subject} {verb} with {number}, {contrast}"
 
 
 def shared_text(measure: Measure, results: Sequence[Result]) -> str:
@@ -114,13 +118,12 @@ def _single(result: Result, measure: Measure) -> str:
 
 def _scope(verdict: Verdict) -> str:
     """Return among which strategies the number decided, as the start of a sentence, or "" if it was among all."""
-    scope = ""
+    merits = []
     entrants = verdict.ranked
     for measure in verdict.measures[: verdict.measures.index(verdict.deciding)]:
         remaining = verdict.after(measure)
         if len(remaining) < len(entrants):
-            scope = f"Of the strategies that {FLAWLESS[measure.heading]}, "
-            if any(map(measure.value, remaining)):
-                scope = f"Of the strategies with the fewest tasks {measure.heading.lower()}, "
+            flawless, fewest = _BEST_AT[measure]
+            merits.append(fewest if any(map(measure.value, remaining)) else flawless)
         entrants = remaining
-    return scope
+    return f"Of the strategies that {listed(merits)}, " if merits else ""

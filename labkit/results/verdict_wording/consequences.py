@@ -26,13 +26,14 @@ def sentences(verdict: Verdict) -> Iterator[Sentence]:
     yield Sentence(_runners_up(verdict), Priority.EVIDENCE)
     yield from _undone(verdict)
     yield from _harm(verdict, DUPLICATES, failure_causes.of_duplicates)
-    if OUT_OF_ORDER in verdict.measures:
+    if verdict.focus == "order":
         yield from _harm(verdict, OUT_OF_ORDER, failure_causes.of_disorder)
     yield _worded(_cause(verdict))
     yield Sentence(_price(verdict), Priority.PRICE)
     yield Sentence(_cost(verdict), Priority.PRICE)
     for result in verdict.results:
-        yield _worded(scaling_causes.of_scaling(result), Priority.CONTEXT)
+        priority = Priority.CAUSE if result is verdict.rival else Priority.CONTEXT
+        yield _worded(scaling_causes.of_scaling(result), priority)
     if not any(result.facts.lost_broker for result in verdict.results):
         blind_spells = filter(None, map(scaling_causes.of_missing_counts, verdict.results))
         yield _worded(next(blind_spells, None), Priority.REQUIRED)
@@ -107,14 +108,14 @@ def _shortfall(result: Result) -> str:
 def _harm(verdict: Verdict, count: Count, cause_of: Callable[[Result], Finding | None]) -> Iterator[Sentence]:
     """Yield which strategies did tasks twice or out of order, unless the answer says so, and why."""
     affected = sorted(filter(count.value, verdict.results), key=count.value, reverse=True)
+    what = count.heading.lower()
     if not affected:
-        if count in verdict.measures and verdict.winners and not verdict.incomplete:
-            text = _clauses(verdict, verdict.ranked, lambda _: answer.FLAWLESS[count.heading])
-            yield Sentence(text, Priority.EVIDENCE)
+        if count in verdict.measures and verdict.winners and not verdict.incomplete and not verdict.unseen:
+            yield Sentence(f"No task was {what}", Priority.EVIDENCE)
         return
     if count is not verdict.deciding or verdict.rival is None or len(verdict.results) > 2:
         text = _clauses(verdict, affected, lambda result: f"had {count.phrase(count.text(result))}")
-        yield Sentence(text, Priority.EVIDENCE)
+        yield Sentence(text, gist=f"Some tasks were {what}")
     yield _worded(cause_of(affected[0]))
 
 
@@ -129,7 +130,7 @@ def _cause(verdict: Verdict) -> Finding | None:
     # Strategies that didn't run as labeled may tie only because they ran alike.
     if len(verdict.winners) == 1 or label_caveats(verdict.results) or verdict.price:
         return None
-    return timing_causes.of_tie(verdict.winners)
+    return timing_causes.of_tie(measure, verdict.winners)
 
 
 def _price(verdict: Verdict) -> str:
@@ -150,10 +151,12 @@ def _cost(verdict: Verdict) -> str:
     winner, *other_winners = sorted(verdict.winners, key=WORKER_SECONDS.value)
     bill = f"{quoted(winner.name)} used {WORKER_SECONDS.phrase(WORKER_SECONDS.text(winner))}"
     peers = [result for result in verdict.ranked if result.missing <= winner.missing]
+    peers = [result for result in peers if verdict.deciding.amount(result) is not None]
     cheaper = [result for result in peers if WORKER_SECONDS.beats(result, winner)]
     if cheaper:
-        number = verdict.measures[-1]
-        other = min(cheaper, key=number.value)
+        other = min(cheaper, key=lambda result: [measure.value(result) for measure in verdict.measures])
+        # A good time would hide that the cheaper strategy lost on an earlier measure.
+        number = next(measure for measure in verdict.measures if not other.is_among(verdict.after(measure)))
         return (
             f"{bill}; {quoted(other.name)} used only {WORKER_SECONDS.text(other)}, with"
             f" {number.phrase(number.text(other))}"

@@ -1,7 +1,9 @@
 """What a run cost, and what a verdict says about cost and about a scaler, for runs whose times are exact."""
 
+import csv
 import math
 import re
+from dataclasses import replace
 from itertools import pairwise
 
 import pytest
@@ -58,7 +60,7 @@ def test_a_fixed_team_is_paid_until_the_last_task_finishes():
 
 @pytest.mark.parametrize(("seconds", "cost"), [(1, "1 worker-second"), (11, "11 worker-seconds")])
 def test_only_a_cost_of_one_is_singular(seconds, cost):
-    assert WORKER_SECONDS.clause(simulated("a", workload(seconds), 1)).endswith(f" {cost}")
+    assert WORKER_SECONDS.phrase(WORKER_SECONDS.text(simulated("a", workload(seconds), 1))) == cost
 
 
 def test_a_worker_is_paid_from_joining_until_it_crashes_and_while_it_reconnects():
@@ -106,7 +108,7 @@ def test_the_table_the_csv_and_the_dataframe_have_the_same_costs(tmp_path):
     frame = comparison.to_dataframe()[["worker_seconds", "peak_workers", "interrupted"]]
     assert list(frame.itertuples(index=False, name=None)) == expected
     lines = comparison.to_csv(tmp_path / "table.csv").read_text("utf-8").splitlines()
-    assert [tuple(map(float, line.split(",")[-3:])) for line in lines[1:]] == expected
+    assert [tuple(float(row[column]) for column in frame) for row in csv.DictReader(lines)] == expected
 
 
 @pytest.mark.parametrize(
@@ -122,27 +124,39 @@ def test_a_damaged_record_is_no_reason_to_fail(damage):
 
 
 @given(st.lists(st.sampled_from([10, 20, 70]), min_size=1, max_size=8), st.integers(1, 5), st.integers(1, 5))
-def test_the_verdict_has_both_numbers_exactly_if_the_loser_is_cheaper(seconds, first, second):
+def test_the_verdict_has_both_costs_exactly_if_the_teams_differ(seconds, first, second):
     tasks = workload(*seconds)
     comparison = Comparison((simulated("a", tasks, first), simulated("b", tasks, second)))
-    times = [result.makespan for result in comparison]
-    bills = [times[0] * first, times[1] * second]
-    cheap = bills.index(min(bills))
-    sentences = re.findall(r"“([ab])” was cheaper: (.*?\D)\. ", comparison.text)
-    is_trade = max(bills) > 1.05 * min(bills) and times[cheap] >= times[1 - cheap]
-    assert [name for name, _ in sentences] == (["ab"[cheap]] if is_trade else [])
-    for _, sentence in sentences:
-        assert re.search(rf"used {min(bills):.0f} worker-seconds.*, versus {max(bills):.0f} ", sentence)
-        if times[0] != times[1]:  # otherwise the waits decide, and the verdict quotes those
-            for result in comparison:
-                assert result.facts.time_text(result.makespan) in comparison.text
+    bills = [comparison[0].makespan * first, comparison[1].makespan * second]
+    match = re.search(r"“([ab])” used (\d+) worker-seconds\D+(\d+)", comparison.text)
+    assert bool(match) is (first != second)
+    if match:
+        winner = "ab".index(match[1])
+        assert comparison[winner].is_among(comparison.winners)
+        assert [int(match[2]), int(match[3])] == [bills[winner], bills[1 - winner]]
+
+
+def test_a_cheaper_strategy_is_given_with_the_number_that_it_lost_on():
+    tasks = workload(*[1.0] * 6)
+    large = simulated("a", tasks, 4, about={"focus": "safety"})
+    small = simulated("b", tasks, 1)
+    bill = "“a” used 8 worker-seconds; “b” used only 6, with"
+    assert f"{bill} a total time of 6.0 s." in Comparison((large, small)).text
+    assert f"{bill} 2 tasks done twice." in Comparison((large, replace(small, done_twice=2))).text
+    assert "used only" not in Comparison((large, simulated("b", tasks, 1, lost=3))).text
+
+
+def test_costs_are_not_compared_without_a_winner():
+    tasks = workload(*[1.0] * 6)
+    paused = simulated("b", tasks, 4, about={"faults": [fault("pause", "worker-1")]})
+    assert "worker-seconds" not in Comparison((simulated("a", tasks, 1), paused)).text
 
 
 def test_scale_downs_leave_the_runs_comparable():
     comparison = Comparison((flapping(), simulated("fixed", workload(10, 10), 3)))
     assert [result.name for result in comparison.winners] == ["fixed"]
     assert comparison.focus == "time"
-    assert [result.name for result in comparison.verdict.cheaper_rival] == ["fixed", "scaled"]
+    assert "“scaled” used only 26" in comparison.text
 
 
 @pytest.mark.parametrize(("delay", "is_doubtful"), [(0.8, True), (3, False)])

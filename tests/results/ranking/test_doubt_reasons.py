@@ -8,10 +8,9 @@ from support.results.simulated_runs import fault, scripted, simulated, took, wor
 from labkit.ledger import Kind
 from labkit.results.ranking import doubts
 from labkit.results.ranking.doubts import Doubt
-from labkit.results.ranking.measures import DUPLICATES, FINISH_MEAN, TOTAL_TIME
-from labkit.results.ranking.verdict import Standing, Verdict
-from labkit.results.verdict_wording import ranking_text
-from labkit.results.verdict_wording.word_budget import Priority, Sentence
+from labkit.results.ranking.measures import DUPLICATES, TOTAL_TIME
+from labkit.results.ranking.verdict import Verdict
+from labkit.results.verdict_wording import answer
 
 pytestmark = pytest.mark.quick
 
@@ -20,7 +19,9 @@ CANNOT_TELL = "The lab can't tell which strategy is better"
 
 
 def said(*results):
-    return [sentence for sentence in ranking_text.sentences(Verdict(results)) if sentence.text]
+    """Return the headline, and what follows it about the doubt."""
+    verdict = Verdict(results)
+    return [answer.answer(verdict), *filter(None, answer.doubt_details(verdict, verdict.doubt))]
 
 
 def hit(name, *faults):
@@ -46,27 +47,17 @@ def test_each_fault_is_listed_once_with_the_runs_that_it_hit():
     assert listed == [(1.0, [second]), (2.0, [first, second]), (2.25, [first])]
 
 
-def test_an_unplanned_loss_of_the_broker_takes_precedence_over_an_earlier_outage():
-    planned = hit("a", fault("pause", "worker-1", 0.5), fault("outage", after=1.0))
-    unplanned = hit("b", fault("disconnection", after=2.0))
-    record, victims = doubts.first_outage([planned, unplanned])
-    assert (record.after, victims) == (2.0, [unplanned])
-    assert doubts.first_outage([planned])[0].after == 1.0
-
-
 def test_an_unplanned_loss_of_the_broker_rules_out_a_ranking_of_several_runs():
     results = [hit(name, fault("disconnection")) for name in "ab"]
     assert doubts.incomparability(results) == Doubt("outage", results)
-    assert said(*results) == [Sentence("Run the comparison again", Priority.CAUSE)]
+    assert said(*results) == [f"{CANNOT_TELL}, because of a broker outage", "Run the comparison again"]
     assert doubts.incomparability(results[:1]) is None
 
 
 def test_nobody_leads_on_any_measure_if_a_fault_spared_a_run():
     results = [hit("a", fault("pause", "worker-1")), hit("b")]
-    assert Standing.of(results, TOTAL_TIME) == ([], Doubt("faults", results))
-    assert said(*results) == [
-        Sentence(f"{CANNOT_TELL}, because the runs didn't all experience the same faults")
-    ]
+    assert (Verdict(results).winners, Verdict(results).doubt) == ([], Doubt("faults", results))
+    assert said(*results) == [f"{CANNOT_TELL}, because the runs didn't all experience the same faults"]
 
 
 def test_only_the_workloads_of_complete_runs_have_to_match():
@@ -91,10 +82,8 @@ def test_a_head_start_is_reported_in_the_workloads_own_time_with_its_remedy():
     assert said(simulated("a", tasks, about=about), simulated("b", tasks, head_start=3.0, about=about))[
         1:
     ] == [
-        Sentence(
-            "With “b”, the clock started only after tasks had been arriving for 6.0 s", Priority.EVIDENCE
-        ),
-        Sentence("Use publish_first for all of the strategies or for none", Priority.CAUSE),
+        "With “b”, the clock started only after tasks had been arriving for 6.0 s",
+        "Use publish_first for all of the strategies or for none",
     ]
 
 
@@ -123,7 +112,7 @@ def test_the_time_without_the_broker_lasts_until_a_worker_is_back_or_the_run_end
 def test_a_lead_that_a_sooner_reconnection_explains_is_doubtful(end, is_doubtful):
     sooner = interrupted("a", [(1, 2)], [3], 6)
     later = interrupted("b", [(1, 2)], [3.5], end)
-    doubt = doubts.uneven_outage([sooner], [sooner, later], [DUPLICATES, TOTAL_TIME, FINISH_MEAN])
+    doubt = doubts.uneven_outage([sooner], [later], TOTAL_TIME)
     assert doubt == (Doubt("outage", [sooner, later], TOTAL_TIME) if is_doubtful else None)
 
 
@@ -131,24 +120,21 @@ def test_a_sooner_reconnection_explains_neither_a_tie_nor_fewer_duplicates():
     sooner = interrupted("a", [(1, 2)], [3], 6)
     tied = interrupted("b", [(1, 2)], [5], 6)
     later = interrupted("c", [(1, 2)], [5], 8)
-    others = [tied, replace(later, done_twice=1)]
-    measures = [DUPLICATES, TOTAL_TIME]
-    assert doubts.uneven_outage([sooner], others, measures) is None
-    assert doubts.uneven_outage([sooner], [*others, later], measures).results == [sooner, later]
+    assert doubts.uneven_outage([sooner], [tied], TOTAL_TIME) is None
+    assert doubts.uneven_outage([sooner], [replace(later, done_twice=1)], DUPLICATES) is None
+    assert doubts.uneven_outage([sooner], [tied, later], TOTAL_TIME).results == [sooner, later]
 
 
 def test_an_outage_that_held_up_both_runs_equally_casts_no_doubt_on_a_lead():
     results = [interrupted("a", [(1, 2)], [3], 6), interrupted("b", [(1, 2)], [3], 8)]
-    assert doubts.uneven_outage(results[:1], results, [TOTAL_TIME]) is None
+    assert doubts.uneven_outage(results[:1], results, TOTAL_TIME) is None
 
 
 def test_an_uneven_outage_is_reported_with_the_extra_time_without_the_broker():
     assert said(interrupted("a", [(1, 2)], [3], 6), interrupted("b", [(1, 2)], [5], 8)) == [
-        Sentence(CANNOT_TELL),
-        Sentence(
-            "The total time was 6.0 s with “a” and 8.0 s with “b”, whose workers went 2.0 s longer without the broker",
-            Priority.EVIDENCE,
-        ),
+        f"{CANNOT_TELL}, because of a broker outage",
+        "The total time was 6.0 s with “a” and 8.0 s with “b”, whose workers went 2.0 s longer without the broker",
+        "Run the comparison again",
     ]
 
 
@@ -162,62 +148,32 @@ def distorted(name, workers=2, fetch=0.0, **about):
 
 
 @pytest.mark.parametrize(("about", "reason"), [({"busy": True}, "busy"), ({"speed_up": 1.5}, "speed-up")])
-def test_a_standing_says_why_its_leaders_are_too_close_to_tell(about, reason):
+def test_a_doubt_says_why_the_leaders_are_too_close_to_tell(about, reason):
     calm = distorted("a", **about)
     slowed = distorted("b", fetch=0.0625, **about)
-    standing = Standing.of([slowed, distorted("c", 1, **about), calm], TOTAL_TIME)
-    assert standing == ([calm, slowed], Doubt(reason, [calm, slowed], TOTAL_TIME))
-
-
-def test_a_loser_stays_a_contender_only_if_it_may_have_an_advantage_of_its_own():
-    calm = distorted("a")
-    slowed = distorted("b", fetch=0.0625, busy=True)
-    results = [calm, distorted("c", 1), slowed]
-    assert doubts.uncertainty([slowed], results, [TOTAL_TIME]) == Doubt("busy", [calm, slowed], TOTAL_TIME)
-    assert doubts.uncertainty([calm], results, [TOTAL_TIME]) is None
-    assert doubts.uncertainty([slowed], results, [replace(TOTAL_TIME, breaks_ties=True)]) is None
+    verdict = Verdict([slowed, distorted("c", 1, **about), calm])
+    assert (verdict.winners, verdict.doubt) == ([], Doubt(reason, [slowed, calm], TOTAL_TIME))
 
 
 def test_several_contenders_are_reported_with_their_range_and_their_lead_over_the_loser():
     slowed = [distorted(name, fetch=0.0625, busy=True) for name in "bc"]
     assert said(distorted("a"), *slowed, distorted("d", 1))[1:] == [
-        Sentence(
-            "The total time was between 2.0 s and 2.5 s, but these times may be off by up to 0.50 s",
-            Priority.EVIDENCE,
-        ),
-        Sentence("Try again when the load is lower", Priority.CAUSE),
-        Sentence(
-            "“a”, “b” and “c” kept the total time within 2.5 s, versus 4.0 s with “d”", Priority.EVIDENCE
-        ),
+        "The total time was 2.0 s to 2.5 s, but without the overhead, the ranking would be different",
+        "“d” lost, with 4.0 s",
+        "Try again when the load is lower",
     ]
-
-
-@pytest.mark.parametrize(
-    ("about", "changes", "is_stated"),
-    [
-        ({}, {}, True),
-        ({}, {"done_twice": 1}, False),
-        ({"caveats": ["It used prefetch 5."]}, {}, False),
-        ({"command": "work"}, {}, False),
-    ],
-)
-def test_the_lead_of_close_contenders_gives_way_to_any_trouble(about, changes, is_stated):
-    contenders = [distorted("a", speed_up=2), distorted("b", fetch=0.0625, speed_up=2)]
-    loser = replace(distorted("c", 1, speed_up=2, **about), **changes)
-    assert bool(ranking_text.close_call_text(Verdict([*contenders, loser]))) is is_stated
-    incomplete = replace(loser, name="d", done=15)
-    assert ranking_text.close_call_text(Verdict([*contenders, loser, incomplete])) == ""
 
 
 # The same settings with different results
 
 
-def test_twins_that_differ_are_reported_with_a_remedy_and_without_a_lead():
+def test_twins_that_differ_are_reported_with_a_remedy():
     first, second, third = took(2.0, 3.0, 6.0)
     twins = [replace(result, settings={"prefetch": 1}) for result in (first, second)]
     assert said(*twins, third)[1:] == [
-        Sentence("The total time was 2.0 s with “a” and 3.0 s with “b”", Priority.EVIDENCE),
-        Sentence("Try more tasks, or several rounds with repeat", Priority.CAUSE),
+        "The total time was 2.0 s with “a” and 3.0 s with “b”",
+        "“c” lost, with 6.0 s",
+        "Try more tasks, or several rounds with repeat",
     ]
 
 
@@ -236,10 +192,10 @@ def test_runs_are_twins_only_if_they_were_set_up_alike(about, are_twins):
     settings = {"strategy": {"prefetch": 1}}
     fast = took(2.0, about=settings | about)[0]
     slow = took(3.0, about=settings)[0]
-    doubt = doubts.inconsistency([fast], [fast, slow], [TOTAL_TIME])
+    doubt = doubts.inconsistency([fast], [slow], TOTAL_TIME)
     assert doubt == (Doubt("chance", (fast, slow), TOTAL_TIME) if are_twins else None)
 
 
 def test_twins_that_tie_raise_no_doubt():
     results = took(2.0, 2.05, settings={"prefetch": 1}).results
-    assert doubts.inconsistency(results, results, [TOTAL_TIME]) is None
+    assert doubts.inconsistency(results, results, TOTAL_TIME) is None

@@ -6,16 +6,14 @@ import pytest
 from support.results.simulated_runs import fault, scripted, simulated, workload
 
 from labkit import charts, tasks
-from labkit.charts.comparisons.comparison_columns import columns_of
 from labkit.charts.timelines.comparison_timeline import comparison_timeline
 from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.results import Comparison
 from labkit.results.ranking.doubts import incomparability
-from labkit.results.ranking.measures import FINISH_MEAN
+from labkit.results.ranking.measures import FINISH_95, FINISH_MEAN
 from labkit.results.run_facts.run_history import history_of
 from labkit.results.verdict_causes import timing_causes
-from labkit.results.verdict_causes.routing_causes import late_workers
 from labkit.results.verdict_causes.timing_findings import SlowWorkers
 
 pytestmark = pytest.mark.quick
@@ -41,21 +39,16 @@ def restarted(name, hoards, outage=(), noticed=1.0, **about):
     )
 
 
-def test_a_worker_that_gets_the_whole_backlog_after_a_restart():
-    comparison = Comparison((restarted("a", True, OUTAGE), restarted("b", False, OUTAGE, noticed=2.0)))
-    assert comparison.headline.startswith("The broker went down after 0.50 s. ")
-    assert all(part in comparison.headline for part in ("11 s", "7.0 s", "2 tasks twice"))
-    assert "Ada got all 8 remaining tasks" in comparison.text
-    assert [result.name for result in comparison.winners] == ["b"]
-
-
-def test_an_outage_from_outside_comes_first_and_leaves_no_winner():
+def test_an_outage_from_outside_leaves_no_winner():
     comparison = Comparison((restarted("a", True), restarted("b", False, noticed=2.0)))
     assert [fault.kind for fault in comparison[0].facts.faults] == ["disconnection"]
-    assert (comparison.winners, comparison.verdict.trade_off) == ([], None)
-    assert "2 tasks twice" in comparison.text and "11 s" not in comparison.text
-    for title in (charts.comparison(comparison).title, Comparison(comparison.results[:1]).headline):
-        assert title.startswith("Every worker lost its connection to the broker after 1.0 s")
+    assert comparison.winners == []
+    assert "2 tasks done twice" in comparison.text and "11 s" not in comparison.text
+    assert "because of a broker outage" in charts.comparison(comparison).title
+    assert (
+        "every worker lost its connection to the broker after 1.0 s"
+        in Comparison(comparison.results[:1]).text
+    )
 
 
 @pytest.mark.parametrize(("back", "winners"), [(3, ["a"]), (5, [])])
@@ -67,11 +60,6 @@ def test_reconnecting_sooner_does_not_make_a_winner(back, winners):
     comparison = Comparison((interrupted("a", 3, 3.1), interrupted("b", back, 5.1)))
     assert [result.name for result in comparison.winners] == winners
     assert ("2.0 s longer" in comparison.text) is (not winners)
-
-
-def test_the_title_shows_a_large_gap_whichever_strategy_is_the_baseline():
-    results = [restarted(name, name == "b", OUTAGE) for name in "abc"]
-    assert all(part in Comparison(tuple(results)).headline for part in ("11 s", "7.0 s", "twice"))
 
 
 def test_connections_that_the_comparison_cut_are_not_taken_for_a_restart():
@@ -107,29 +95,16 @@ def test_the_timeline_shows_a_pause_in_the_middle_of_a_task():
     assert pause.get_paths()[0].get_extents().intervalx.tolist() == [1, 4]
 
 
-def shedding(name, lost, argument="x-max-length"):
+def limited(name, lost, argument):
     return simulated(name, EIGHT, 1, lost=lost, about={"queue_arguments": {"tasks": {argument: 2}}})
 
 
-def test_shedding_load_is_a_trade_off_with_the_times_of_the_tasks_that_were_done():
-    comparison = Comparison((simulated("a", EIGHT, 1), shedding("b", 5)))
-    assert not comparison.winners
-    assert all(part in comparison.headline for part in ("7.0 s", "2.0 s", "dropped 5 of 8"))
-    rows = {row.heading: row.values for row in comparison.rows}
-    assert (rows["p95 wait"], rows["Total time"], rows["Lost"]) == ((7, 2), (8, 3), (0, 5))
-    waits = columns_of(comparison.verdict, [None, None])[1]
-    assert [(entry.bars[0][0], entry.best) for entry in waits.entries] == [(7, False), (2, False)]
-
-
-def test_two_limits_are_compared_with_each_other():
-    leader, rival, *_ = Comparison((shedding("a", 2), shedding("b", 5))).verdict.trade_off
-    assert (leader.name, rival.name) == ("b", "a")
-
-
-def test_tasks_that_are_lost_by_accident_buy_nothing():
-    comparison = Comparison((simulated("a", EIGHT, 1), shedding("b", 5, "x-max-priority")))
+@pytest.mark.parametrize(("argument", "fate"), [("x-max-length", "dropped"), ("x-max-priority", "lost")])
+def test_tasks_that_a_queue_drops_are_undone_like_any_others(argument, fate):
+    comparison = Comparison((simulated("a", EIGHT, 1), limited("b", 5, argument)))
     assert [result.name for result in comparison.winners] == ["a"]
-    assert {row.heading: row.values for row in comparison.rows}["p95 wait"] == (7, None)
+    assert f"“b” {fate} 5 of 8 tasks." in comparison.text
+    assert "Times cover only the finished tasks." in comparison.text
 
 
 # A cause has to account for most of the difference.
@@ -166,12 +141,12 @@ def test_the_focus_on_finishing_prefers_fewer_but_faster_workers():
         tasks,
         4,
         speeds=[1, 1, 1, 0.2],
-        assign=lambda index, task: index % 3 if index else 3,
+        assign=lambda index, task: index % 3 if index > 1 else 3,
         about=about,
     )
     comparison = Comparison((four, simulated("three", tasks, 3, speeds=[1, 1, 1], about=about)))
     assert [result.name for result in comparison.winners] == ["three"]
-    assert comparison.verdict.deciding is FINISH_MEAN
+    assert comparison.verdict.deciding.heading == FINISH_95.heading
 
 
 @pytest.mark.parametrize(("short", "is_warned"), [(1, False), (4, True)])
@@ -186,10 +161,3 @@ def test_a_fault_in_only_one_run_is_noticed_if_the_workers_started_late():
 
     doubt = incomparability([result("hit", fault("slow down", "Ada", 2.5)), result("spared")])
     assert doubt.reason == "faults"
-
-
-def test_a_newcomer_is_noticed_if_the_other_workers_started_late():
-    tasks = workload(1.0, {"cost": 1.0, "delay": 1.5})
-    attempts = [(1, "Ada", 1, 1, 2), (2, "Ada", 1.5, 2, 3)]
-    result = scripted("a", tasks, attempts, late={"Ada": 1, "Ben": 2}, faults=[fault("join", "Ben", 2)])
-    assert late_workers(result.facts) == ["Ben"]

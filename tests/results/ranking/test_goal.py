@@ -10,7 +10,6 @@ from labkit import tasks
 from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.results import Comparison, Result, Run
-from labkit.results.ranking.measures import DUPLICATES
 
 pytestmark = pytest.mark.quick
 
@@ -26,7 +25,7 @@ def goal(*results):
     return (
         verdict.focus,
         groups,
-        [measure.noun for measure in verdict.all_measures if measure is not DUPLICATES],
+        [measure.noun for measure in verdict.measures],
     )
 
 
@@ -118,7 +117,7 @@ def test_the_busiest_customer_does_not_depend_on_how_fast_a_command_was():
 def test_a_strategy_that_finishes_nothing_does_not_change_the_measures():
     work = workload(1.0, 1.0, {"cost": 1.0, "delay": 20.0}, 1.0)
     working = simulated("a", work, 1, speeds=[1])
-    assert "the time per burst" in goal(working)[2]
+    assert "the average time to finish" in goal(working)[2]
     assert goal(simulated("b", work, 1, speeds=[1], lost=4), working) == goal(working)
 
 

@@ -107,7 +107,7 @@ def test_the_focus_is_chosen_from_the_tasks_and_faults(make, focus):
 
 def test_a_requested_focus_is_used_if_the_tasks_can_show_it():
     assert with_about(simulated_runs.flood(), {"focus": "time"}).focus == "time"
-    assert with_about(simulated_runs.flood(), {"focus": "class"}).focus == "key"
+    assert with_about(simulated_runs.flood(), {"focus": "class"}).focus == "class"
 
 
 def test_many_customers_are_grouped_into_the_busiest_and_the_others():
@@ -117,58 +117,32 @@ def test_many_customers_are_grouped_into_the_busiest_and_the_others():
     assert others.waits(comparison[0]).count == 20
 
 
-# Winners, ties and trade-offs.
+# Winners and ties.
 
 
 @pytest.mark.parametrize(
     ("times", "names", "headline"),
     [
         ((2.0,), "a", "“a” finished 6 tasks in 2.0 s"),
-        ((3.0, 2.0), "b", "“b” finished first, in 2.0 s; “a” took 3.0 s"),
-        ((2.0, 2.09), "ab", "It's a tie: “a” took 2.0 s and “b” took 2.1 s"),
-        ((2.0, 2.2), "a", "“a” finished first, in 2.0 s; “b” took 2.2 s"),
-        ((0.2, 0.24, 0.21), "abc", "It's a tie: all 3 strategies took between 0.20 s and 0.24 s"),
-        ((1.06, 1.14), "ab", "It's a tie: both strategies took about 1.1 s"),
-        ((2.05, 4.0, 2.0), "ac", "“a” and “c” tied for first, taking about 2.0 s; “b” took 4.0 s"),
-        ((2.0, 2.0, 2.0, 4.0), "abc", "3 strategies tied for first, taking about 2.0 s; “d” took 4.0 s"),
+        ((3.0, 2.0), "b", "“b” won with a total time of 2.0 s, versus 3.0 s with “a”"),
+        ((2.0, 2.09), "ab", "It's a tie, with a total time of 2.0 s to 2.1 s"),
+        ((1.06, 1.14), "a", "“a” won with a total time of 1.06 s, versus 1.14 s with “b”"),
+        (
+            (2.0, 4.0, 2.0),
+            "ac",
+            "“a” and “c” tied for first with a total time of 2.0 s, versus 4.0 s with “b”",
+        ),
+        (
+            (2.0, 2.0, 2.0, 4.0),
+            "abc",
+            "3 strategies tied for first with a total time of 2.0 s, versus 4.0 s with “d”",
+        ),
     ],
 )
 def test_total_time_decides_and_noise_is_a_tie(times, names, headline):
     comparison = took(*times)
     assert comparison.headline == headline
     assert winners(comparison) == list(names)
-
-
-def test_shorter_waits_at_the_price_of_more_total_time_are_a_trade_off():
-    comparison = simulated_runs.short_behind_long()
-    assert comparison.winners == []
-    assert comparison.verdict.trade_off.rival is comparison.baseline
-
-
-def test_shorter_waits_in_the_same_total_time_win_and_the_verdict_says_who_pays():
-    comparison = simulated_runs.flood()
-    assert winners(comparison) == ["queue per customer"]
-    assert "the busiest customer was 1.5 s instead of 1.2 s" in comparison.text
-
-
-def test_keeping_order_at_the_price_of_total_time_is_a_trade_off():
-    comparison = simulated_runs.order()
-    assert comparison.winners == []
-    assert comparison.headline == (
-        "“queue per worker” kept every task in order, but took 2.9 s overall instead of 1.8 s with “prefetch 1”"
-    )
-    assert "“prefetch 1” finished 6 tasks out of order." in comparison.text
-    assert winners(Comparison(comparison.results[1:])) == ["queue per worker"]
-
-
-@pytest.mark.parametrize(("duplicates", "names"), [((0, 1), "a"), ((1, 3), "ab"), ((20, 2), "b")])
-def test_small_counts_tie_but_none_beats_any(duplicates, names):
-    results = with_about(took(2.0, 2.0), {"focus": "safety"})
-    comparison = Comparison(
-        tuple(replace(result, done_twice=count) for result, count in zip(results, duplicates, strict=True))
-    )
-    assert winners(comparison) == list(names)
-    assert f"processed {max(duplicates)} task" in comparison.text
 
 
 # Missing tasks.
@@ -189,15 +163,11 @@ def test_a_strategy_that_misses_tasks_never_wins_however_fast_it_is(focus, missi
     careless = simulated("careless", tasks, 4, about=about, **missing)
     comparison = Comparison((careless, simulated("careful", tasks, 1, about=about)))
     assert winners(comparison) == ["careful"]
-    assert comparison.headline == f"“careless” {shortfall}; “careful” finished them all"
+    assert comparison.headline == "“careful” won with no tasks left undone, versus 4 with “careless”"
+    assert f"“careless” {shortfall}." in comparison.text
 
 
-def test_nobody_wins_if_every_strategy_misses_tasks():
-    lossy, _, stranding = simulated_runs.crash()
-    comparison = Comparison((lossy, stranding))
-    assert comparison.winners == []
-    assert comparison.text.startswith("No strategy finished every task. “auto-ack” lost 10 of 24 tasks; ")
-    assert Comparison((lossy,)).headline == "“auto-ack” lost 10 of 24 tasks"
+def test_there_is_nothing_to_say_without_results():
     assert Comparison(()).text == "There were no tasks to compare."
 
 
@@ -207,7 +177,7 @@ def test_nobody_wins_if_every_strategy_misses_tasks():
 def test_a_fault_that_hit_every_run_is_mentioned_once():
     comparison = with_about(took(2.0, 3.0), crash(0.5), crash(0.52))
     assert winners(comparison) == ["a"]
-    assert comparison.headline.startswith("Nothing was lost. “a” finished first")
+    assert "No task was lost. No task was done twice." in comparison.text
     assert comparison.text.count("In both runs, worker-1 was killed after 0.50 s.") == 1
 
 
@@ -222,13 +192,13 @@ def test_nobody_wins_if_the_runs_had_different_faults(other):
 def test_the_acks_of_a_command_do_not_prove_that_nothing_was_lost():
     comparison = with_about(took(2.0, 3.0), {**crash(), "command": "run"}, crash())
     assert winners(comparison) == ["a"]
-    assert "Nothing was lost" not in comparison.text
+    assert "No task was lost" not in comparison.text
 
 
 @pytest.mark.parametrize("command", ["", "run"])
 def test_a_tie_rules_out_losses_only_if_the_work_was_observed(command):
     comparison = with_about(took(2.0, 2.0), {**crash(), "command": command})
-    assert ("nothing was lost" in comparison.text.lower()) == (not command)
+    assert ("No task was lost" in comparison.text) == (not command)
 
 
 def test_a_stop_is_not_called_graceful_because_a_program_may_die_of_it():
@@ -242,7 +212,7 @@ def test_an_incomplete_record_does_not_prove_that_nothing_was_lost():
     comparison = took(2.0, 3.0)
     comparison[0].run.ledger.record_gap("a connection wasn't recorded")
     comparison = with_about(comparison, crash())
-    assert "Nothing was lost" not in comparison.text
+    assert "No task was lost" not in comparison.text
     assert "“a”: Warning: a connection wasn't recorded." in comparison.text
 
 

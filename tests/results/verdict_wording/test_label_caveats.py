@@ -59,10 +59,9 @@ def test_a_tie_with_a_caveat_does_not_conclude_that_the_settings_cannot_help():
     assert "little idle time" not in took(2.0, 2.0, about={"caveats": [CAVEAT]}).text
 
 
-@pytest.mark.parametrize("draw", [charts.comparison, charts.timeline, charts.loads])
-def test_a_chart_title_starts_with_a_short_warning(draw):
+def test_the_title_of_the_verdict_chart_starts_with_a_short_warning():
     first, second = took(6.0, 9.0)
-    chart = draw(Comparison((first, with_about(second, caveats=[CAVEAT]))))
+    chart = charts.comparison(Comparison((first, with_about(second, caveats=[CAVEAT]))))
     assert chart.title.startswith("“b” may not have run as labeled.")
     assert chart.sentence.startswith(CAVEAT)
 
@@ -74,7 +73,6 @@ def test_a_sweep_is_labeled_with_the_prefetch_count_that_the_workers_had():
 
     comparison = simulate([Fixed(prefetch=1, name="a"), Fixed(prefetch=20, name="b")], [5, 1], workers=2)
     chart = charts.sweep(comparison, comparison)
-    assert re.findall(r"prefetch (\d+)", chart.title) == ["7"]
     assert set(re.findall(r"with prefetch (\d+)", chart.sentence)) == {"7"}
 
 

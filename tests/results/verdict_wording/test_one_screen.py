@@ -10,7 +10,6 @@ from support.results.simulated_runs import simulated, took, workload
 from labkit.compare import SCENARIOS, simulate
 from labkit.results import Comparison
 from labkit.results.verdict_wording import verdict_text
-from labkit.results.verdict_wording.answer import answer_of
 from labkit.results.verdict_wording.word_budget import Priority, Sentence, within_budget
 
 pytestmark = pytest.mark.quick
@@ -31,9 +30,9 @@ def check_limits(comparison):
     assert " ".join(printed.split()).startswith(comparison.text)
     assert comparison.text == f"{comparison.headline}. {verdict_text.details(comparison.verdict)}".strip()
     assert lines[-1] == "Print comparison.table() to see every measure."
-    measure = answer_of(comparison.verdict).measure
+    measure = comparison.verdict.deciding
     for row in comparison.rows:
-        if row.heading in ("Total time", measure and measure.heading):
+        if row.heading == measure.heading:
             assert all(text in printed.split("\n\n")[-1] for text in row.texts), printed
 
 

@@ -1,4 +1,4 @@
-"""What a verdict says for none, one and many strategies, for a tie, a trade-off and a failure."""
+"""What a verdict says for none, one and many strategies, for a tie and for a failure."""
 
 from dataclasses import replace
 
@@ -32,195 +32,67 @@ def with_outcomes(name, *kinds):
 
 
 @pytest.mark.parametrize(
-    ("complete", "losing", "expected"),
-    [
-        ("ab", "x", "“x” lost 1 of 6 tasks; the others finished them all. “a” and “b” took about 2.0 s."),
-        (
-            "a",
-            "xy",
-            "Only “a” finished every task. “x” and “y” each lost 1 of 6 tasks. “a” finished 6 tasks in 2.0 s.",
-        ),
-        (
-            "ab",
-            "xy",
-            "Only “a” and “b” finished every task. “x” and “y” each lost 1 of 6 tasks. “a” and “b” took about 2.0 s.",
-        ),
-        (
-            "abc",
-            "xy",
-            "Only 3 of the 5 strategies finished every task. “x” and “y” each lost 1 of 6 tasks. “a”, “b” and “c”"
-            " took about 2.0 s.",
-        ),
-    ],
+    ("losing", "expected"),
+    [("x", "“x” lost"), ("xy", "“x” and “y” each lost"), ("vwxyz", "5 strategies each lost")],
 )
-def test_missing_tasks_come_first(complete, losing, expected):
-    results = named(complete, simulated("", SIX, 3)) + named(losing, simulated("", SIX, 3, lost=1))
-    assert findings(*results) == expected
-
-
-def test_the_rest_are_ranked_even_if_the_baseline_lost_tasks():
-    results = simulated("x", SIX, 3, lost=1), simulated("a", SIX, 2), simulated("b", SIX, 3)
-    assert findings(*results).endswith("all. “b” finished first, in 2.0 s; “a” took 3.0 s.")
+def test_strategies_that_lost_as_many_tasks_share_a_clause(losing, expected):
+    results = [simulated("a", SIX, 3), *named(losing, simulated("", SIX, 3, lost=1))]
+    assert f" {expected} 1 of 6 tasks." in findings(*results)
 
 
 def test_a_task_whose_outcome_is_unknown_is_not_called_lost():
-    unknown = with_outcomes("a", *[Kind.HANDED_OVER] * 3)
-    assert findings(
-        unknown, with_outcomes("b", Kind.DEAD_LETTERED), with_outcomes("c", Kind.LOST, Kind.VANISHED)
-    ) == (
-        "No strategy is known to have finished every task. “a” left the outcome of 3 of 3 tasks unknown; “c” finished"
-        " only 0 of 3 tasks and lost 1."
-    )
+    text = findings(with_outcomes("a", *[Kind.HANDED_OVER] * 3), with_outcomes("c", Kind.LOST, Kind.VANISHED))
+    assert "“a” left the outcome of 3 of 3 tasks unknown; “c” finished only 0 of 3 tasks and lost 1." in text
 
 
 def test_a_single_strategy_has_no_baseline_and_no_goal():
-    assert Comparison((simulated("a", STREAM, 1, fetch=0.2),)).text == (
-        "“a” had a 95th-percentile wait of 0.20 s, and took 29.3 s overall."
+    assert (
+        Comparison((simulated("a", STREAM, 1, fetch=0.2),)).text == "“a” had a p95 time to finish of 0.30 s."
     )
-    assert Comparison((simulated("a", SIX, 3, about={"focus": "safety", "in_turn": "Why."}),)).text == (
-        "“a” finished 6 tasks in 2.0 s."
+
+
+def test_a_strategy_does_not_tie_with_one_that_had_no_tasks():
+    assert (
+        Comparison((simulated("a", SIX, 3), scripted("b", [], []))).headline
+        == "“a” finished 6 tasks in 2.0 s"
     )
 
 
 @pytest.mark.parametrize(
-    ("winners", "expected"),
+    ("times", "expected"),
     [
-        (
-            "ab",
-            "“a” and “b” cut the 95th-percentile wait from 0.50 s with “x” to about 0 s.",
-        ),
-        (
-            "abc",
-            "3 strategies cut the 95th-percentile wait from 0.50 s with “x” to about 0 s. The tie is"
-            " between “a”, “b” and “c”.",
-        ),
+        ((6.0, 2.0, 3.0), "“c” came next, with 3.0 s."),
+        ((6.0, 2.0, 5.9), None),
+        ((6.0, 2.0, 2.0, 2.0), "The tie is between “b”, “c” and “d”."),
     ],
 )
-def test_several_winners_are_all_named(winners, expected):
-    results = simulated("x", STREAM, 1, fetch=0.5), *named(winners, simulated("", STREAM, 1))
-    assert findings(*results) == expected
-
-
-def test_a_baseline_that_wins_does_not_cut_anything():
-    results = (
-        simulated("a", STREAM, 1),
-        simulated("b", STREAM, 1, fetch=0.5),
-        simulated("c", STREAM, 1, fetch=0.9),
-    )
-    assert findings(*results).startswith("“a” kept the 95th-percentile wait to 0 s, versus 0.50 s with “b”.")
-    assert "“c”" not in findings(*results)
-
-
-def test_a_strategy_that_loses_only_on_a_tie_breaker_is_told_apart_from_one_that_is_slower():
-    tasks = workload(2.0, 2.0, 0.5, 0.5, 0.5, 0.5)
-    short_first = simulated("b", tasks, 2, prefer=lambda task: -task.cost)
-    results = simulated("a", tasks, 1), short_first, simulated("c", tasks, 2)
-    assert (
-        findings(*results)
-        == "“b” finished first, in 3.0 s, and beat “c” on the longest wait; “a” took 6.0 s."
+def test_strategies_that_did_well_are_named_if_the_headline_leaves_them_out(times, expected):
+    comparison = took(*times)
+    assert findings(*comparison).removeprefix(f"{comparison.headline}.") == (
+        f" {expected}" if expected else ""
     )
 
 
-def test_a_winner_that_was_slightly_slower_is_not_said_to_have_finished_first():
-    tasks = workload(2.0, 2.0, 0.5, 0.5, 0.5, 0.5)
-    short_first = simulated("b", tasks, 2, prefer=lambda task: -task.cost, overrun=0.01)
-    results = [simulated("a", tasks, 1), simulated("c", tasks, 2), short_first]
-    assert findings(*results, replace(short_first, name="d")).startswith(
-        "“b” and “d” took about 3.0 s, and beat “c” on the longest wait; “a” took 6.0 s."
-    )
-
-
-def test_keeping_the_order_wins_if_it_takes_no_longer():
+def test_a_win_on_order_comes_with_its_cause_and_its_price():
     overtaking = simulated("a", ORDERED, 2, about=BY_ORDER)
     in_order = simulated("b", ORDERED, 2, assign=lambda index, task: int(index == 2))
     text = findings(overtaking, in_order)
-    assert text.startswith("“b” kept every task in order, while “a” finished 1 task out of order. With “a”, ")
-    assert text.endswith(" With “b”, however, the longest wait was 1.0 s instead of 0.50 s.")
+    assert text.startswith("“b” won with no tasks out of order, versus 1 with “a”. With “a”, ")
+    assert text.endswith(" With “b”, however, the longest wait was 1.0 s, versus 0.50 s with “a”.")
 
 
 @pytest.mark.parametrize(
     ("tasks", "workers", "about", "expected"),
     [
-        (
-            ORDERED,
-            2,
-            BY_ORDER,
-            "It's a tie: both strategies finished about 1 task out of order.",
-        ),
-        (
-            ORDERED,
-            1,
-            BY_ORDER,
-            "It's a tie: both strategies kept every task in order. The workers",
-        ),
-        (
-            STREAM,
-            1,
-            {},
-            "It's a tie: the 95th-percentile wait was about 0 s with both strategies. A worker",
-        ),
-        (
-            SIX,
-            3,
-            {"focus": "safety"},
-            "It's a tie: nothing was lost, and both strategies took about 2.0 s. The workers",
-        ),
+        (ORDERED, 2, BY_ORDER, "a total time of 1.50 s. Every strategy had 1 task out of order."),
+        (ORDERED, 1, BY_ORDER, "a total time of 2.5 s. No task was out of order."),
+        (STREAM, 1, {}, "a p95 time to finish of 0.10 s. Every task started almost immediately"),
+        (SIX, 3, {"deadline": 0.5}, "0% of the tasks done within 0.5 s."),
     ],
 )
 def test_a_tie_is_described_by_what_the_comparison_is_about(tasks, workers, about, expected):
-    assert findings(*named("ab", simulated("", tasks, workers, about=about))).startswith(expected)
-
-
-def test_a_trade_off_gives_its_gain_against_the_baseline():
-    prefetch, priority, reserved = simulated_runs.short_behind_long()
-    text = findings(prefetch, priority, reserved)
-    assert text.startswith(
-        "“reserved workers” cut the median wait for short tasks from 1.6 s with “prefetch 1” to 0 s, but took 4.0 s"
-        " overall instead of 3.3 s. That's a trade-off: “priority queue” had a median wait of 0.53 s for short tasks"
-        " and took 3.3 s. With “prefetch 1”, task 42"
-    )
-    assert findings(prefetch, reserved).endswith(
-        "however, the longest wait for long tasks was 3.0 s instead of 2.0 s."
-    )
-    alone = simulated("alone", prefetch.facts.tasks, 1)
-    assert findings(alone, prefetch, priority, reserved).startswith(
-        "“reserved workers” cut the median wait for short tasks from 11.1 s with “alone” to 0 s, but took 4.0 s overall"
-        " instead of 3.3 s with “priority queue”. That's a trade-off: “priority queue” had a median wait of 0.53 s for"
-        " short tasks."
-    )
-    assert findings(reserved, prefetch, priority, replace(reserved, name="again")).startswith(
-        "“reserved workers” kept the median wait for short tasks to 0 s, versus 0.53 s with “priority queue”, but took"
-        " 4.0 s overall instead of 3.3 s. That's a trade-off."
-    )
-
-
-def test_a_faster_run_with_longer_waits_is_a_trade_off():
-    tasks = workload(*[{"cost": 1.0, "delay": 0.5}] * 4)
-    results = simulated("a", tasks, 4, speeds=[0.25] * 4), simulated("b", tasks, 1)
-    assert Comparison(results).headline == (
-        "“b” cut the total time from 5.5 s with “a” to 4.0 s, but had a 95th-percentile wait of 1.5 s instead of 0 s"
-    )
-
-
-def test_strategies_that_only_lose_to_each_other_leave_the_winner_unbeaten():
-    tasks = workload(0.1, 0.1, {"cost": 0.1, "delay": 20.0}, 0.1)
-    times = {"a": (20.0, 2.15), "b": (20.6, 2.07), "c": (21.2, 2.0)}
-    results = [
-        replace(simulated(name, tasks, 1), makespan=total, bursts=(burst,))
-        for name, (total, burst) in times.items()
-    ]
-    assert findings(*results) == "Only “b” avoided losing to another strategy on any measure."
-
-
-def test_no_duplicates_beat_any():
-    clean, duplicating, slow = took(2.0, 2.0, 3.0)
-    duplicating = replace(duplicating, done_twice=1)
-    assert findings(duplicating, clean) == (
-        "“b” processed 1 task twice; “a” had no duplicates. “a” did best, with no duplicates."
-    )
-    assert findings(duplicating, slow, replace(duplicating, name="d")).endswith(
-        "“c” had no duplicates, but took 3.0 s overall instead of 2.0 s with “b”. That's a trade-off."
-    )
+    text = findings(*named("ab", simulated("", tasks, workers, about=about)))
+    assert text.startswith(f"It's a tie, with {expected}")
 
 
 # The circumstances.
@@ -231,7 +103,7 @@ def test_no_duplicates_beat_any():
     [
         (simulated_runs.uneven, "finish quickly"),
         (simulated_runs.crash, "finish every task exactly once"),
-        (simulated_runs.short_behind_long, "start short tasks promptly"),
+        (simulated_runs.short_behind_long, "finish short tasks promptly"),
         (simulated_runs.flood, "serve the other customers promptly"),
     ],
 )

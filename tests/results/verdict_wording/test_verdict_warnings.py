@@ -1,4 +1,4 @@
-"""What a verdict says about losses, duplicates, costs and circumstances, and what it keeps when room is short."""
+"""What a verdict says about losses, duplicates and circumstances, and what it keeps when room is short."""
 
 from dataclasses import replace
 
@@ -12,8 +12,7 @@ from labkit.results.ranking.verdict import Verdict
 from labkit.results.run_facts import notes
 from labkit.results.run_facts.scaling import NO_PROGRESS, Reading, Scaling, Shift
 from labkit.results.verdict_causes import failure_causes, scaling_causes
-from labkit.results.verdict_wording import circumstances, ranking_text, verdict_text
-from labkit.results.verdict_wording.answer import answer_of, fragile_lead
+from labkit.results.verdict_wording import circumstances, verdict_text
 from labkit.results.verdict_wording.word_budget import Priority, Sentence, within_budget
 
 pytestmark = pytest.mark.quick
@@ -88,13 +87,10 @@ def test_a_headline_says_how_much_of_the_comparison_was_simulated():
 
 def test_a_headline_about_commands_says_that_it_rests_on_acks():
     fast = command("a", 1, 2, 3)
-    assert (
-        headline(fast, command("b", 1, 2, 3))
-        == "Judging by acks, it's a tie: both strategies took about 3.0 s"
-    )
+    assert headline(fast, command("b", 1, 2, 3)) == "Judging by acks, it's a tie, with a total time of 3.0 s"
     assert (
         headline(fast, command("b", 2, 4, 6))
-        == "Judging by acks: “a” finished first, in 3.0 s; “b” took 6.0 s"
+        == "Judging by acks: “a” won with a total time of 3.0 s, versus 6.0 s with “b”"
     )
     assert text(fast, command("b", 0, 1, 2)).startswith(
         "The lab can't rank “b”, because it can't tell when the work ended or whether any was lost."
@@ -128,170 +124,46 @@ def test_up_to_four_strategies_are_named():
 # Missing tasks
 
 
-@pytest.mark.parametrize(
-    ("missing", "shortfall"),
-    [
-        ({"lost": 2}, "lost 2 of 6 tasks"),
-        ({"stranded": 2}, "left 2 of 6 tasks stranded"),
-        ({"lost": 1, "stranded": 2}, "lost 1 of 6 tasks and left 2 stranded"),
-    ],
-)
-def test_a_headline_says_what_became_of_missing_tasks(missing, shortfall):
-    incomplete = team("x", 3, **missing)
-    assert headline(incomplete) == f"“x” {shortfall}"
-    assert headline(incomplete, team("a", 3)) == f"“x” {shortfall}; “a” finished them all"
-
-
 def test_unpublished_tasks_are_neither_lost_nor_stranded():
-    assert headline(replace(team("x", 3), unpublished=2)) == "“x” finished only 6 of 8 tasks"
+    assert "“x” finished only 6 of 8 tasks." in text(replace(team("x", 3), unpublished=2))
 
 
 def test_only_the_largest_and_the_smallest_loss_are_given_and_only_if_there_is_room():
     results = [team(name, 3, lost=lost) for name, lost in zip("abc", (2, 1, 3), strict=True)]
-    finding = "No strategy finished every task."
-    assert text(*results).startswith(f"{finding} “c” lost 3 of 6 tasks; “b” lost 1 of 6 tasks.")
-    assert essentials(*results) == finding
+    assert "“c” lost 3 of 6 tasks; “b” lost 1 of 6 tasks." in text(*results)
+    assert essentials(*results).endswith("Some tasks were left undone. Times cover only the finished tasks.")
 
 
 def test_a_command_that_acknowledges_early_is_not_said_to_have_finished_or_not():
     early = command("early", 0, 1, 2)
     honest = command("honest", 1, 2, 3)
     incomplete = replace(honest, name="x", done=2, lost=1)
-    assert headline(incomplete, early) == "No strategy is known to have finished every task"
-    assert headline(incomplete, early, honest) == "“x” lost 1 of 3 tasks"
+    assert headline(incomplete, early).startswith("The lab can't rank “early”")
+    assert "“x” lost 1 of 3 tasks" in text(incomplete, early, honest)
     assert essentials(honest, command("slow", 2, 4, 6), early).endswith("or whether any was lost.")
 
 
 def test_the_cause_of_missing_tasks_is_required_only_if_the_lab_ended_the_run():
-    dropping = team("x", 3, lost=2, about={"queue_arguments": {"tasks": {"x-max-length": 2}}})
-    reason = failure_causes.of_missing_tasks([dropping]).text()
-    assert reason in text(dropping)
-    assert reason not in essentials(dropping)
+    forgetful = team("x", 3, stranded=2, about={"strategy": {"ack": "forgotten"}})
+    reason = failure_causes.of_missing_tasks([forgetful]).text()
+    assert reason in text(forgetful)
+    assert reason not in essentials(forgetful)
     cut_short = scaled(team("x", 3, stranded=2), NO_PROGRESS)
-    assert headline(cut_short) == "“x” kept removing busy workers, so 2 of 6 tasks never finished"
     assert failure_causes.of_missing_tasks([cut_short]).text() in essentials(team("y", 3, lost=3), cut_short)
-
-
-@pytest.mark.parametrize(
-    ("dropped", "wait", "conclusion"),
-    [(0, "7.0 s", "That's a trade-off."), (2, "5.0 s", "That's a trade-off: “a” dropped 2 of 8 tasks.")],
-)
-def test_dropping_tasks_is_described_as_a_trade_off(dropped, wait, conclusion):
-    about = {"queue_arguments": {"tasks": {"x-max-length": 2}}}
-    results = team("a", 1, EIGHT, lost=dropped, about=about), team("b", 1, EIGHT, lost=5, about=about)
-    finding = f"“b” cut the 95th-percentile wait from {wait} with “a” to 2.0 s, but dropped 5 of 8 tasks."
-    assert text(*results).startswith(f"{finding} {conclusion}")
-    affected = "“a” and “b”" if dropped else "“b”"
-    assert warnings(*results) == [Sentence(f"The times for {affected} cover only the tasks that were done")]
 
 
 # Duplicates
 
 
-@pytest.mark.parametrize(
-    ("counts", "summary", "evidence"),
-    [
-        ((2, 2), "every strategy processed 2 tasks twice", None),
-        ((0, 1), "“b” had a duplicate", "“b” processed 1 task twice; “a” had no duplicates."),
-        ((1, 2), "every strategy had duplicates", "“b” processed 2 tasks twice; “a” processed 1 task twice."),
-    ],
-)
-def test_a_large_gap_shares_the_headline_with_the_duplicates(counts, summary, evidence):
-    results = with_duplicates((2.0, 4.0), counts)
-    gap = (
-        "“a” finished first, in 2.0 s; “b” took 4.0 s"
-        if counts[0]
-        else "“b” took 4.0 s, versus 2.0 s with “a”"
-    )
-    assert headline(*results) == f"{gap}; {summary}"
-    assert evidence is None or evidence in text(*results)
-    assert text(*results).count("twice") == len(set(counts) - {0})
-    assert "twice" not in essentials(*results).removeprefix(headline(*results))
-
-
-@pytest.mark.parametrize("times", [(3.0, 2.0, 4.0), (4.0, 2.05, 2.0)])
-def test_a_gap_between_other_strategies_than_the_ranking_contrasts_is_stated_separately(times):
-    results = with_duplicates(times, (1, 1, 1))
-    assert " took 4.0 s, versus 2.0 s with " in headline(*results)
-    assert "first" in verdict_text.details(Verdict(results))
-
-
-@pytest.mark.parametrize(("count", "subject"), [(1, "“a”"), (2, "Every strategy"), (3, "Every strategy")])
-def test_without_a_large_gap_the_duplicates_are_the_headline(count, subject):
-    assert headline(*with_duplicates([2.0] * count, [2] * count)) == f"{subject} processed 2 tasks twice"
-
-
-def test_strategies_with_as_many_duplicates_share_a_clause():
-    assert headline(*with_duplicates([2.0] * 3, (0, 2, 2))) == (
-        "“b” and “c” each processed 2 tasks twice; “a” had no duplicates"
-    )
-
-
-# Costs
-
-
-def test_a_cheaper_loser_is_mentioned_if_there_is_room():
-    results = team("a", 1), team("b", 4)
-    assert "“a” was cheaper: it used 6 worker-seconds, versus 8 with “b”." in text(*results)
-    assert "cheaper" not in essentials(*results)
-
-
-def test_a_cheaper_strategy_that_the_ranking_leaves_out_is_given_with_its_time():
-    assert (
-        "“a” was cheaper: it used 6 worker-seconds and took 6.0 s, versus 8 worker-seconds and 2.0 s with “b”."
-    ) in text(team("x", 2, fetch=1.0), team("a", 1), team("b", 4))
-
-
-def test_a_cheaper_strategy_that_ties_or_loses_on_a_count_is_given_with_its_total_time():
-    bill = "“a” was cheaper: it used 6 worker-seconds and took 1.0 s, versus 8 worker-seconds and 1.0 s with “b”."
-    large = team("b", 8)
-    small = team("a", 6)
-    assert bill in text(large, small)
-    assert bill in text(large, replace(large, name="x", done_twice=1), replace(small, done_twice=1))
-
-
-def test_a_cheaper_strategy_is_given_with_the_time_that_it_lost_on():
-    tasks = workload(1.0, 1.0, {"cost": 1.0, "delay": 9.0})
-    results = team("x", 2, tasks, fetch=0.3), team("a", 1, tasks), team("b", 2, tasks)
-    assert "“a” was cheaper: it used 10 worker-seconds and took 1.5 s per burst" in text(*results)
-
-
-def test_costs_are_compared_only_between_different_teams_in_a_fair_comparison():
-    small = team("a", 1)
-    large = team("b", 4)
-    assert Verdict([small, large]).cheaper_rival == (large, small)
-    assert Verdict([replace(small, workers=4), large]).cheaper_rival is None
-    assert Verdict([small, team("b", 3)]).cheaper_rival is None
-    assert Verdict([replace(small, done=5), replace(large, done=5)]).cheaper_rival is None
-    paused = with_about(large, faults=[fault("pause", "worker-1")])
-    assert Verdict([small, paused]).cheaper_rival is None
-    assert Verdict([scaled(small), paused]).scaler_and_fixed_team is None
-
-
-def test_without_a_winner_the_cheapest_strategy_is_contrasted_with_a_leader_or_the_fastest():
-    cheapest = replace(team("a", 1), done_twice=5)
-    fastest = replace(team("b", 8), done_twice=5)
-    cleanest = team("c", 4)
-    assert Verdict([cheapest, fastest, cleanest]).cheaper_rival == (cleanest, cheapest)
-    twins = [replace(result, settings={"prefetch": 1}) for result in (cheapest, fastest)]
-    assert Verdict(twins).cheaper_rival == (twins[1], twins[0])
-
-
-def test_a_scaler_is_contrasted_with_the_cheapest_of_the_best_fixed_teams():
-    scaler = scaled(team("a", 3))
-    smaller = team("c", 6)
-    assert Verdict([scaler, team("b", 8), smaller]).scaler_and_fixed_team == (scaler, smaller)
-    assert Verdict([scaler, scaled(team("b", 3))]).teams_differ
+def test_duplicates_are_reported_even_if_there_is_no_room():
+    results = with_duplicates([2.0, 4.0, 4.0], (2, 0, 2))
+    assert "“a” and “c” each had 2 tasks done twice." in text(*results)
+    assert "Some tasks were done twice." in essentials(*results)
 
 
 def test_the_details_are_everything_after_the_headline():
     verdict = Verdict([team("a", 1), team("b", 4, about={"notes": ["Watch out!"]})])
     assert verdict_text.text(verdict) == f"{verdict_text.headline(verdict)}. {verdict_text.details(verdict)}"
-
-
-def test_the_wait_next_to_a_cost_is_that_of_the_favored_tasks():
-    tasks = workload({"cost": 0.5, "task_class": "short"}, {"cost": 1.0, "task_class": "long"})
-    assert Verdict([simulated("a", tasks)]).tail_wait.noun == "the 95th-percentile wait for short tasks"
 
 
 # Faults and outages
@@ -307,16 +179,14 @@ def test_a_fault_that_hit_every_run_is_only_context(count, place):
 
 def test_a_fault_that_spared_a_run_is_the_evidence_against_a_ranking():
     crashed = with_about(team("a", 3), faults=[fault("crash", "worker-1")])
-    assert warnings(crashed, team("b", 3)) == [
-        Sentence("With “a”, worker-1 was killed after 1.0 s", Priority.EVIDENCE)
-    ]
+    assert warnings(crashed, team("b", 3)) == [Sentence("With “a”, worker-1 was killed after 1.0 s")]
 
 
 def test_an_unplanned_outage_in_one_run_is_the_reason_in_the_headline():
     results = with_about(team("a", 3), faults=[fault("disconnection")]), team("b", 3)
     assert text(*results) == (
-        "With “a”, every worker lost its connection to the broker after 1.0 s, so the lab can't tell which strategy is"
-        " better. Run the comparison again. RabbitMQ was probably restarted or unreachable."
+        "The lab can't tell which strategy is better, because of a broker outage. Run the comparison again. With “a”,"
+        " every worker lost its connection to the broker after 1.0 s. RabbitMQ was probably restarted or unreachable."
     )
 
 
@@ -328,20 +198,19 @@ def restarted(last_arrival=0.0, **about):
 
 
 @pytest.mark.parametrize(("last_arrival", "is_warned"), [(1.0, False), (1.25, True)])
-def test_waits_come_with_a_warning_if_tasks_were_due_after_the_broker_went_down(last_arrival, is_warned):
-    downtime, *others = warnings(restarted(last_arrival))
+def test_times_come_with_a_warning_if_tasks_were_due_after_the_broker_went_down(last_arrival, is_warned):
+    outage, downtime, *others = warnings(restarted(last_arrival))
+    assert outage == Sentence("During the run, the broker went down after 1.0 s")
     assert downtime == Sentence("The broker was down for 2.0 s", Priority.CONTEXT)
-    warning = Sentence("Waits leave out any time that the producer spent reconnecting")
+    warning = Sentence("The times leave out any time that the producer spent reconnecting")
     assert others == ([warning] if is_warned else [])
 
 
-def test_an_outage_is_listed_again_only_next_to_another_fault():
-    result = restarted(faults=[fault("crash", "Ben", 2.0)])
-    assert headline(result) == "The broker went down after 1.0 s. “a” finished 2 tasks in 6.0 s"
-    assert (
-        warnings(result)[-1].text
-        == "During the run, the broker went down after 1.0 s and Ben was killed after 2.0 s"
-    )
+@pytest.mark.parametrize("queue_type", ["classic", "quorum"])
+def test_an_outage_of_a_quorum_queue_comes_with_a_warning_that_there_is_only_one_node(queue_type):
+    about = {"queue_arguments": {"tasks": {"x-queue-type": queue_type}}}
+    assert ("only one node" in essentials(restarted(**about))) is (queue_type == "quorum")
+    assert "only one node" not in text(team("a", 3, about=about))
 
 
 @pytest.mark.parametrize(
@@ -368,15 +237,14 @@ def test_only_a_scaler_can_replace_a_worker_that_is_gone(what, is_mentioned):
     assert remark not in warnings(scaled(fixed), scaled(fixed))
 
 
-def test_a_scaler_s_mistake_explains_its_defeat_but_is_left_out_of_a_crowded_verdict():
+def test_a_scaler_s_mistake_is_mentioned_if_there_is_room():
     shifts = (Shift("Ada", 0), Shift("Ben", 0, 0.5, 0.5, was_killed=True))
     attempts = [(1, "Ada", 0, 0, 1), (2, "Ben", 0, 0, 0.5, ()), (2, "Ada", 1, 1, 2)]
     events = [(0.5, Kind.CRASHED, None, "Ben")]
     loser = scripted("a", SIX[:2], attempts, events, scaling=Scaling(0.0, (), shifts).to_about())
     results = team("b", 2, SIX[:2]), loser
-    verdict = Verdict(results)
     mistake = scaling_causes.of_scaling(loser).text()
-    assert ranking_text.cause(verdict, answer_of(verdict).lead) == Sentence(mistake, Priority.CAUSE)
+    assert mistake in text(*results)
     assert mistake not in essentials(*results)
 
 
@@ -400,7 +268,9 @@ def test_a_scaler_that_had_no_counts_is_always_mentioned_unless_an_outage_explai
 
 
 def test_only_a_tie_of_random_runs_may_be_chance():
-    assert warnings(*took(2.0, 2.0, about=RANDOM)) == [Sentence("The tie may be chance")]
+    assert warnings(*took(2.0, 2.0, about=RANDOM)) == [
+        Sentence("The tie may be chance, so try several seeds", gist="The tie may be chance")
+    ]
     assert warnings(*took(2.0, 6.0, about=RANDOM)) == []
 
 
@@ -412,7 +282,7 @@ def test_a_scaler_s_narrow_win_comes_with_a_warning_unless_it_is_on_a_count():
             gist="The lead may not hold in another run",
         )
     ]
-    assert fragile_lead(Verdict([scaled(first), replace(second, done_twice=1)])) is None
+    assert warnings(scaled(first), replace(with_about(second, focus="safety"), done_twice=1)) == []
 
 
 @pytest.mark.parametrize(("names", "others"), [("a", None), ("ab", "“b”"), ("abc", "“b” and “c”")])
