@@ -91,7 +91,7 @@ def test_the_winner_is_compared_with_the_baseline(baseline, headline):
 
 
 def quiet_day(speed_up):
-    """Return a comparison in which a quarter of the tasks wait 35 s with round-robin, and at most 10 s with prefetch 1."""
+    """Return a comparison in which tasks wait up to 35 s with round-robin, and up to 10 s with prefetch 1."""
     burst = [(60, 7150), (20, 1), (40, 24), (20, 25)]
     tasks = workload(*({"cost": cost / speed_up, "delay": delay / speed_up} for cost, delay in burst * 5))
     options = {"speeds": [1, 1], "fetch": 0.002, "about": {"speed_up": speed_up}}
