@@ -8,7 +8,8 @@ from labkit.results.phrases import quoted
 from labkit.results.ranking.measures import DUPLICATES, OUT_OF_ORDER, UNDONE, WORKER_SECONDS, Count
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.verdict import Verdict
-from labkit.results.verdict_causes import failure_causes, scaling_causes, timing_causes
+from labkit.results.verdict_causes import failure_causes, scaling_causes, task_failures, timing_causes
+from labkit.results.verdict_causes.cause import attributed
 from labkit.results.verdict_wording import answer
 from labkit.results.verdict_wording.circumstances import about_text, label_caveats, names
 from labkit.results.verdict_wording.word_budget import Priority, Sentence
@@ -25,6 +26,7 @@ def sentences(verdict: Verdict) -> Iterator[Sentence]:
         yield Sentence(answer.unseen_text(verdict.unseen))
     yield Sentence(_runners_up(verdict), Priority.EVIDENCE)
     yield from _undone(verdict)
+    yield _worded(task_failures.of_errors(verdict.results), Priority.REQUIRED)
     yield from _harm(verdict, DUPLICATES, failure_causes.of_duplicates)
     if verdict.focus == "order":
         yield from _harm(verdict, OUT_OF_ORDER, failure_causes.of_disorder)
@@ -82,6 +84,8 @@ def _undone(verdict: Verdict) -> Iterator[Sentence]:
     worst_first = sorted(verdict.incomplete, key=UNDONE.value, reverse=True)
     yield Sentence(_clauses(verdict, worst_first, _shortfall), gist="Some tasks were left undone")
     # That the lab itself ended a run is a warning, and not only a cause.
+    loops = (attributed(result.name, task_failures.of_loop(result)) for result in worst_first)
+    yield _worded(next(filter(None, loops), None), Priority.REQUIRED)
     cut_short = [result for result in worst_first if scaling_causes.of_giving_up(result.facts)]
     cause = failure_causes.of_missing_tasks(cut_short or worst_first)
     yield _worded(cause, Priority.REQUIRED if cut_short else Priority.CAUSE)
