@@ -67,7 +67,10 @@ def finish(
         run = Run(name or session.lesson, experiment.ledger, Loads(), about)
         if experiment.sampler is not None:
             # Before the workers' channels, and their metrics, are gone.
-            run.loads = experiment.sampler.final()
+            ended_loop = any(action.what is Action.END_LOOP for action in experiment.ledger.actions)
+            is_looping = ended_loop and experiment.loop_watch is not None
+            # A requeue loop goes on until its workers stop, so its counts would never settle.
+            run.loads = experiment.sampler.final(timeout=0 if is_looping else None)
             run.loads.origin = run.ledger.first_task_time()
             experiment.raise_if_abandoned()
             seen = {load.worker for sample in experiment.sampler.samples[-1:] for load in sample.loads}

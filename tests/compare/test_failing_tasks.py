@@ -197,6 +197,11 @@ def test_a_requeue_loop_ends_once_everything_else_is_done(lab):
     assert (limited.done, of_loop(limited), failures(limited).total()) == (9, DeliveryLimitReached(1), 9)
 
 
+def test_the_end_of_a_loop_does_not_wait_for_the_broker_s_counts_to_settle(lab):
+    (result,) = lab.compare(REQUEUE, [10] * 2, fail_always=0.5)
+    assert requeue_loops.MIN_ROUNDS <= failures(result).total() < 15
+
+
 def test_a_requeue_loop_ends_even_if_it_blocks_the_queue(lab):
     (result,) = lab.compare(REQUEUE, [1] * 20, fail_always=0.5, loads=False)
     assert result.done < 10
