@@ -50,7 +50,9 @@ def answer(verdict: Verdict) -> str:
     number = measure.phrase(shared_text(measure, winners))
     if verdict.rival is None:
         return f"{TIE}, with {number}"
-    subject = names(winners) if len(winners) <= MAX_WINNERS_NAMED else f"{len(winners)} strategies"
+    subject = listed([quoted(result.name) for result in winners])
+    if len(winners) > MAX_WINNERS_NAMED:
+        subject = f"{len(winners)} strategies"
     verb = "won" if len(winners) == 1 else "tied for first"
     contrast = f"versus {measure.text(verdict.rival)} with {quoted(verdict.rival.name)}"
     if measure.amount(verdict.rival) is None:

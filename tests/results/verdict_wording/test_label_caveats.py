@@ -59,12 +59,8 @@ def test_a_tie_with_a_caveat_does_not_conclude_that_the_settings_cannot_help():
     assert "little idle time" not in took(2.0, 2.0, about={"caveats": [CAVEAT]}).text
 
 
-<<<<<<< HEAD
-def test_the_title_of_the_verdict_chart_starts_with_a_short_warning():
-=======
 @pytest.mark.parametrize("draw", [charts.comparison, charts.timeline])
 def test_a_chart_title_starts_with_a_short_warning(draw):
->>>>>>> rank
     first, second = took(6.0, 9.0)
     chart = draw(Comparison((first, with_about(second, caveats=[CAVEAT]))))
     assert chart.title.startswith("“b” may not have run as labeled.")
