@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from labkit.base.words import listed, plural
 from labkit.compare import SCENARIOS, Comparison, ComparisonPlan
+from labkit.faults import FAIL
 from labkit.playground.form import Form
 from labkit.playground.playground import STOPPED, Playground
 from labkit.playground.settings import Settings
@@ -12,7 +13,7 @@ from labkit.results.verdict_wording import verdict_text
 from labkit.results.verdict_wording.circumstances import about_text
 
 OWN_QUESTION = "Which strategy handles this workload best?"
-SETUP_ARGUMENTS = {"workers", "speeds", "latency", "faults", "focus"}
+SETUP_ARGUMENTS = {"workers", "speeds", "latency", "faults", "fail_once", "fail_always", "focus", "deadline"}
 
 
 class Banner(NamedTuple):
@@ -86,10 +87,11 @@ def _question(workload: str, settings: Settings | None) -> str:
 def _workload(settings: Settings, plan: ComparisonPlan) -> str:
     scenario = settings.source.scenario
     text = plan.description
-    # A scenario's own description already mentions its faults.
-    if settings.faults and (scenario is None or plan.description != scenario.description):
+    # A scenario's own description already mentions its faults, and every description mentions this one.
+    faults = [fault for fault in settings.faults if fault.what != FAIL]
+    if faults and (scenario is None or plan.description != scenario.description):
         clock = "" if plan.speed_up == 1 else " on your clock"
-        text += f" {plural(len(settings.faults), 'fault')}{clock}: {listed([*map(str, settings.faults)])}."
+        text += f" {plural(len(faults), 'fault')}{clock}: {listed([*map(str, faults)])}."
     if "command" in settings._worker_kinds():
         text += f" These times assume that your command takes {plan.pace:g} s per dot."
     return _titled(plan.title, text)

@@ -29,6 +29,9 @@ from labkit.tasks.patterns import Pattern
 
 QUESTION = "When does each strategy win, and is the difference luck?"
 INVITATION = "Choose a setting to vary, and press Draw. Everything else comes from the other tabs."
+NO_DEADLINE = (
+    "Curves can't use a deadline, so they ignore yours and may name a different winner than Results."
+)
 EXAMPLES = {
     "utilization": "30%, 50%, 70%, 80%, 90%",
     "workers": "2, 3, 4, 6, 8",
@@ -125,12 +128,20 @@ class CurvesTab:
     def is_outdated(self) -> bool:
         """True if the chart is about other settings than those on the other tabs."""
         with ignoring(UsageError):
-            return self.study is not None and self._studied != self._form.typed_settings()
+            return self.study is not None and self._studied != self._settings()
         return self.study is not None
+
+    @property
+    def warnings(self) -> list[str]:
+        """A sentence about each setting on the other tabs that the curves ignore."""
+        return [NO_DEADLINE] if self._form.goal.deadline.strip() else []
+
+    def _settings(self) -> Settings:
+        return replace(self._form.typed_settings(), deadline=None)
 
     def start(self) -> None:
         """Start the study, and return immediately. Raise UsageError if a control is invalid."""
-        self._studied = self._form.typed_settings()
+        self._studied = self._settings()
         self.running = True
         self.study = None
         self.drawing = None

@@ -4,7 +4,7 @@ from collections.abc import Collection
 
 from labkit.compare.fault_injection.fault_targets import THREAD_ACTIONS
 from labkit.compare.racing.worker_kinds import fault_refusal
-from labkit.faults import FAULTS, JOIN, find_fault
+from labkit.faults import FAIL, FAULTS, JOIN, find_fault
 
 PROMINENT = ("crash", "pause", "slow down", JOIN, "cut")  # these get a button of their own during a run
 
@@ -21,7 +21,7 @@ def offered(worker_kinds: Collection[str], *, has_scaler: bool = False) -> list[
     for name, fault in FAULTS.items():
         if has_scaler and name == JOIN:
             continue
-        if fault.in_menus and not any(fault_refusal(fault, kind) for kind in worker_kinds):
+        if (fault.in_menus or name == FAIL) and not any(fault_refusal(fault, kind) for kind in worker_kinds):
             names.append(name)
     return names
 
@@ -36,7 +36,8 @@ def buttons(
     worker_kinds: Collection[str], *, is_paused: bool, has_scaler: bool = False
 ) -> tuple[list[str], list[str]]:
     """Return the faults for the buttons and for the menu; Resume replaces Freeze while the worker is paused."""
-    faults = [what for what in offered(worker_kinds, has_scaler=has_scaler) if what != "resume"]
+    # A button couldn't ask how long tasks should fail.
+    faults = [what for what in offered(worker_kinds, has_scaler=has_scaler) if what not in ("resume", FAIL)]
     if "threads" in worker_kinds:
         # A thread only connects through a tap if such a fault has been scheduled for it.
         faults = [what for what in faults if FAULTS[what].target != "connection" or what in THREAD_ACTIONS]

@@ -1,19 +1,20 @@
 """Hold what has been picked and typed on the page, and turn it into ``Settings``."""
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from labkit.base.log import ignoring, logger
 from labkit.base.redaction import Command
-from labkit.base.words import listed
+from labkit.base.words import brief, listed
 from labkit.compare import SCENARIOS, ComparisonPlan, Strategy
 from labkit.compare.strategies.layout import BrokerFeatures
 from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.errors import UsageError
-from labkit.experiments.fault_schedule import ScheduledFault
-from labkit.faults import JOIN, WORKER_FAULTS
+from labkit.experiments.fault_schedule import DEFAULT_FAIL_SECONDS, ScheduledFault
+from labkit.faults import FAIL, JOIN, WORKER_FAULTS
+from labkit.playground.goal import TypedGoal
 from labkit.playground.limits import MAX_WORKERS
 from labkit.playground.model_offer import ModelOffer, offer_for
 from labkit.playground.picks import Picks
@@ -28,15 +29,6 @@ OWN_WORKLOAD = "own"  # in the list of scenarios
 EXAMPLE_COSTS = "2s, 200ms, 200ms, 2s, 16x200ms"
 ROUND_TRIP_MILLISECONDS = 2000  # for each second of latency, which counts one way
 MAX_FAULTS = 6
-GOALS = {  # by focus
-    "": "Automatic",
-    "time": "Shortest total time",
-    "finish": "Each task finishes soon",
-    "class": "Short waits for the most urgent class",
-    "key": "No customer holds up the others",
-    "order": "Each customer's tasks stay in order",
-    "safety": "No lost or repeated tasks",
-}
 
 
 @dataclass
@@ -47,16 +39,24 @@ class FaultRow:
     worker: str = "worker-1"
     after: str = "1"
     which: int | None = None
+    seconds: str = f"{DEFAULT_FAIL_SECONDS:g}"
+
+    @property
+    def has_length(self) -> bool:
+        """True for the fault that lasts for its ``seconds``."""
+        return self.what == FAIL
 
     @property
     def needs_worker(self) -> bool:
-        """False for a fault that hits the broker or adds a worker."""
+        """False for a fault that hits the broker or the whole team."""
         return self.what in WORKER_FAULTS
 
     def fault(self) -> ScheduledFault:
-        """Return the fault, which may be invalid. Raise UsageError if its time isn't a duration."""
+        """Return the fault, which may be invalid. Raise UsageError if one of its times isn't a duration."""
         after = _duration(self.after, "A fault's time", "scheduled_faults")
-        return ScheduledFault(self.what, self.worker if self.needs_worker else None, after, self.which)
+        worker = self.worker if self.needs_worker else None
+        seconds = _duration(self.seconds, "A fault's length", "scheduled_faults") if self.has_length else None
+        return ScheduledFault(self.what, worker, after, self.which, seconds=seconds)
 
 
 class Form:
@@ -86,13 +86,15 @@ class Form:
         self.file = settings.file
         self.worker_kind = settings.worker_kind
         self.in_turn = settings.in_turn
-        self.focus = settings.focus
+        self.goal = TypedGoal.of(settings.focus, settings.deadline)
         self.texts = {
             "costs": settings.costs or EXAMPLE_COSTS,
             "seconds_per_dot": _text(settings.seconds_per_dot),
             "speeds": _speeds_text(settings.speeds),
             "command": _typed(settings.command),
             "latency": _text(settings.latency * ROUND_TRIP_MILLISECONDS),
+            "fail_once": _text(settings.fail_once * 100),
+            "fail_always": _text(settings.fail_always * 100),
         }
         self.faults = _fault_rows(settings)
         self.picks.put(settings.strategies)
@@ -119,8 +121,8 @@ class Form:
             self.worker_kind = value
         elif name == "in_turn":
             self.in_turn = value
-        elif name == "focus":
-            self.focus = value
+        elif name in ("focus", "deadline"):
+            self.goal = replace(self.goal, **{name: value})
         elif name == "edited":
             self.picks.edited = min(int(value), len(self.picks.picked) - 1)
         elif name in self.texts:
@@ -132,7 +134,7 @@ class Form:
         elif group == "setting" and (pick := self.picks.current) is not None:
             if any(option.name == member for option in pick.options()):
                 pick.typed[member] = value
-        elif group in ("what", "worker", "after") and int(member) < len(self.faults):
+        elif group in ("what", "worker", "after", "seconds") and int(member) < len(self.faults):
             setattr(self.faults[int(member)], group, value)
         return ""
 
@@ -220,6 +222,7 @@ class Form:
     def typed_settings(self) -> Settings:
         """Return what the controls say, whether or not that can be raced."""
         round_trip = _duration(self.texts["latency"] or "0", "The latency", "latency", unit="ms")
+        fail_once, fail_always = self._failing_shares()
         return Settings(
             workload=self.workload,
             options={name: self._option(name, text) for name, text in self.options.items()},
@@ -233,8 +236,23 @@ class Form:
             costs=self.texts["costs"] if self.workload == COSTS else "",
             latency=round_trip / 2,
             in_turn=self.in_turn,
-            focus=self.focus,
+            focus=self.goal.focus,
+            deadline=self.goal.seconds(),
+            fail_once=fail_once,
+            fail_always=fail_always,
         )
+
+    def _failing_shares(self) -> tuple[float, float]:
+        """Return the shares of the tasks that fail once and that always fail."""
+        once = _share(self.texts["fail_once"], "fail_once")
+        always = _share(self.texts["fail_always"], "fail_always")
+        if once + always > 1:
+            raise UsageError(
+                "The failing tasks add up to more than 100%.",
+                do="Lower one of the percentages.",
+                field="fail_once",
+            )
+        return once, always
 
     def commands(self) -> list[str]:
         """Return every command that Run would start, even while another setting is invalid.
@@ -291,10 +309,13 @@ class Form:
 
 
 def _fault_rows(settings: Settings) -> list[FaultRow]:
-    return [
-        FaultRow(fault.what, fault.worker or "worker-1", _text(fault.after), fault.which)
-        for fault in settings.faults
-    ]
+    rows = []
+    for fault in settings.faults:
+        row = FaultRow(fault.what, fault.worker or "worker-1", _text(fault.after), fault.which)
+        if fault.seconds is not None:
+            row.seconds = _text(fault.seconds)
+        rows.append(row)
+    return rows
 
 
 def _scenario_faults(name: str) -> list[FaultRow]:
@@ -309,6 +330,19 @@ def _duration(text: str, label: str, field: str, unit: str = "s") -> float:
         raise UsageError(error.what, do=error.do, field=field) from error
     # The generated code should say 2, not 2.0.
     return int(seconds) if seconds.is_integer() else seconds
+
+
+def _share(text: str, field: str) -> float:
+    """Return a typed percentage as a share from 0 to 1. Raise UsageError for the control ``field`` if it is invalid."""
+    percentage = _number(text.strip().removesuffix("%") or "0")
+    if isinstance(percentage, str) or not 0 <= percentage <= 100:
+        raise UsageError(
+            f"The share of failing tasks can't be {brief(text.strip())}.",
+            do="Enter a percentage from 0 to 100.",
+            field=field,
+        )
+    # The generated code should say 0.007, not 0.006999999999999999.
+    return float(_text(percentage / 100))
 
 
 def _number(text: str) -> Any:

@@ -6,6 +6,7 @@ import numpy as np
 
 from labkit.base.words import duration, listed
 from labkit.compare import ComparisonPlan
+from labkit.compare.preparation.failure_handling import max_delay
 from labkit.compare.preparation.planning import MIN_SPED_UP
 from labkit.compare.preparation.rough_plan import RoughPlan
 from labkit.compare.strategies.scaling.strategy import Autoscale
@@ -75,6 +76,27 @@ def check_first_worker(plan: ComparisonPlan) -> None:
                 f"would wait {duration(wait)} for its first worker, so a run would exceed the limit of"
                 f" {duration(MAX_RUN_SECONDS)}",
                 do="Shorten its startup or interval, or raise min_workers.",
+            )
+
+
+def check_failure_delays(plan: ComparisonPlan) -> None:
+    """Raise UsageError if a run could take too long because of its retry delays or the fault "fail"."""
+    if not plan.setup.has_failures:
+        return
+    limit = f"so a run could exceed the limit of {duration(MAX_RUN_SECONDS)}"
+    outage = sum(fault.seconds or 0.0 for fault in plan.faults)
+    if outage > MAX_RUN_SECONDS:
+        raise UsageError(
+            f"Every task would fail for {duration(outage)}, {limit}.",
+            do="Shorten the fault.",
+            field="scheduled_faults",
+        )
+    for entry in plan.entries:
+        delay = max_delay(entry.layout, faults=())
+        if entry.seconds + delay > MAX_RUN_SECONDS:
+            raise entry.strategy.impossible(
+                f"can keep retrying a task for {duration(delay)}, {limit}",
+                do="Shorten its retry delays, or allow fewer attempts.",
             )
 
 

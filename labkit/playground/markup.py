@@ -12,7 +12,9 @@ from labkit.compare.racing.worker_kinds import WORKER_KINDS
 from labkit.compare.scenarios import is_built_in
 from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details
-from labkit.playground.form import GOALS, MAX_FAULTS, OWN_WORKLOAD
+from labkit.playground.form import MAX_FAULTS, OWN_WORKLOAD
+from labkit.playground.goal import GOALS
+from labkit.playground.picks import FAILURE_SETTINGS, ON_ERROR_TEXTS
 from labkit.results.verdict_wording import verdict_text
 from labkit.tasks.poisson_arrivals import DURATIONS
 
@@ -66,10 +68,12 @@ def _layout() -> jinja2.Template:
         COSTS=workload.COSTS,
         CURVES=CURVES,
         DURATIONS=DURATIONS,
+        FAILURE_SETTINGS=FAILURE_SETTINGS,
         FILE=workload.FILE,
         FILE_TYPES=workload.FILE_TYPES,
         HANDS_ON=HANDS_ON,
         MAX_FAULTS=MAX_FAULTS,
+        ON_ERROR_TEXTS=ON_ERROR_TEXTS,
         OPTIONS=OPTIONS,
         OWN_WORKLOAD=OWN_WORKLOAD,
         RACE=RACE,

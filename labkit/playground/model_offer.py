@@ -73,6 +73,12 @@ def offer_for(settings: Settings, refusal: UsageError) -> ModelOffer | None:
 
 def _obstacle(settings: Settings, outline: ComparisonPlan | RoughPlan) -> str:
     """Return a sentence about why the model can't take over; "" if it can."""
+    if settings.fail_once or settings.fail_always:
+        faults = " and remove the faults" if settings.faults else ""
+        return (
+            "The model can't simulate tasks that fail. To simulate it instead, set both percentages of failing tasks"
+            f" to 0{faults}."
+        )
     if settings.faults:
         return "To simulate it instead, remove the faults."
     try:

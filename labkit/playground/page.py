@@ -2,7 +2,8 @@
 
 The page fits a 1280 by 720 projector. Settings that can't work disable Run, but those that depend on the broker are
 checked only when Run is first pressed. Switching from a scenario to another workload removes the scenario's faults and
-keeps its workers and latency. On the standalone page, the settings survive a reload.
+keeps its workers and latency. On the standalone page, the settings survive a reload. Changing the goal or the deadline
+re-ranks the finished comparison.
 """
 
 import html
@@ -11,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -25,6 +27,7 @@ from labkit.playground import banner, fault_menu, markup
 from labkit.playground.chart_gallery import ChartGallery
 from labkit.playground.curves_tab import CurvesTab
 from labkit.playground.form import Form
+from labkit.playground.goal import TypedGoal
 from labkit.playground.markup import CURVES, HANDS_ON, RACE, TABLE
 from labkit.playground.playground import Playground
 from labkit.playground.saved_comparison import saved_folders
@@ -53,6 +56,7 @@ class Page:
         self.gallery: ChartGallery | None = None
         self.curves = CurvesTab(self.form, playground._broker, self.update, _charts_lock)
         self.hands_on: HandsOnPanel | None = None  # only while its tab is open
+        self.goal = self.form.goal  # of the results, which keep it when a new scenario resets the form
         self.tab = "setup"
         self.result_tab = RACE
         self.target = "worker-1"  # of the fault buttons
@@ -110,6 +114,11 @@ class Page:
                 self.target = value
             case "set" if message["name"] in self.curves.texts:
                 self.curves.set(message["name"], value)
+            case "set" if message["name"] in ("focus", "deadline"):
+                if self.tab == "results":
+                    self.form.goal = self.goal
+                self._edit(message, buffers)
+                self.goal = self.form.goal
             case "run" if self.curves.running:
                 pass  # a race would disturb the study's own
             case "run" if self.tab == CURVES and not self.playground.running:
@@ -232,6 +241,7 @@ class Page:
                 self._run_begins()
             elif not playground.running:
                 self._run_ends()
+                self._follow_goal()
             self._open_or_close_hands_on()
             self._display()
 
@@ -253,6 +263,7 @@ class Page:
     def _run_begins(self) -> None:
         self._run_in_progress = self.playground.last_settings
         self._ran = self.form.settings
+        self.goal = self.form.goal
         self._stopping = False
         self.gallery = None
         self.tab = "results"
@@ -278,16 +289,35 @@ class Page:
             self._ran = (
                 self.form.settings if self.playground.last_settings == self.playground.settings else None
             )
+            self.goal = TypedGoal.of(*self.playground._goal())
             self.tab = "results"
             self.result_tab = RACE
-            if not results.simulated:
-                self._in_background(partial(self._load_replay, results))
+            self._in_background(self._load_replay)
+        self._draw_charts(results)
+
+    def _follow_goal(self) -> None:
+        """Re-rank the finished comparison if its goal has been changed, which may have happened during the race."""
+        playground = self.playground
+        if playground.results is None or self.goal.problem:
+            return
+        focus = self.goal.focus
+        deadline = self.goal.seconds()
+        if (focus, deadline) == playground._goal():
+            return
+        playground._rerank(playground.results, focus, deadline)
+        if self._ran is not None:
+            self._ran = replace(self._ran, focus=focus, deadline=deadline)
+        self._draw_charts(playground.results)
+
+    def _draw_charts(self, results: Comparison) -> None:
         self.gallery = ChartGallery(results)
-        for title in self.gallery.titles:
+        # The chart that the user is looking at comes first.
+        for title in sorted(self.gallery.titles, key=lambda title: title != self.result_tab):
             self._in_background(partial(self._draw, self.gallery, title))
 
-    def _load_replay(self, results: Comparison) -> None:
-        if results is self.playground.results:
+    def _load_replay(self) -> None:
+        results = self.playground.results
+        if results is not None and not results.simulated and not self.playground.running:
             self.race.show(results)
 
     def _draw(self, gallery: ChartGallery, title: str) -> None:
@@ -353,10 +383,13 @@ class Page:
 
     def _banner(self) -> banner.Banner:
         if self.tab == CURVES:
-            return self.curves.banner
-        return (
-            banner.for_results(self.playground) if self.tab == "results" else banner.for_settings(self.form)
-        )
+            return self.curves.banner._replace(warnings=self.curves.warnings)
+        if self.tab != "results":
+            return banner.for_settings(self.form)
+        verdict = banner.for_results(self.playground)
+        if self.gallery is not None and self.goal.problem:
+            return verdict._replace(note=self.goal.problem, is_problem=True)
+        return verdict
 
     def _can_inject(self) -> bool:
         """Return True while a fault can still hit every strategy."""

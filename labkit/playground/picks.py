@@ -1,10 +1,13 @@
 """Keep track of the strategies that are picked on the page, and of what has been typed into their settings."""
 
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import Field, dataclass, field, fields
 from typing import Any, NamedTuple
 
 from labkit.base import checks
+from labkit.base.log import ignoring
+from labkit.base.words import brief
 from labkit.clients.declaration import Control, declared, yes_or_no
 from labkit.compare import STRATEGIES, Strategy
 from labkit.compare.course_file import BUILT_IN_STRATEGIES
@@ -12,9 +15,21 @@ from labkit.compare.strategies.scaling.strategy import Autoscale
 from labkit.compare.strategies.strategy import named_strategies, with_settings
 from labkit.errors import UsageError
 from labkit.playground.settings import MAX_STRATEGIES, without_scenario_name
+from labkit.tasks.typed_durations import parse_duration
 
 PREFETCH_SUMMARY = (
     "Each worker holds at most N unacknowledged tasks; the rest wait in the queue for a free worker."
+)
+RETRY_SETTINGS = ("retry_delays", "retry_limit")
+FAILURE_SETTINGS = ("on_error", *RETRY_SETTINGS)  # every strategy has these controls, in a group of their own
+ON_ERROR_TEXTS = frozendict(
+    {
+        "reject": "Reject it (the default)",
+        "retry": "Retry it after a delay",
+        "requeue": "Requeue it immediately",
+        "dead-letter": "Dead-letter it",
+        "acknowledge": "Acknowledge it anyway",
+    }
 )
 
 
@@ -40,7 +55,11 @@ class Pick:
     def strategy(self) -> Strategy:
         """Return the strategy with the typed settings. Raises UsageError if one of them is invalid."""
         settings = {setting.name: setting for setting in self._settings()}
-        changes = {name: self._parse(settings[name], text.strip()) for name, text in self.typed.items()}
+        typed = self.typed
+        if not self._retries():
+            # Their controls are hidden, and a strategy that doesn't retry refuses them.
+            typed = typed | dict.fromkeys(RETRY_SETTINGS, "")
+        changes = {name: self._parse(settings[name], text.strip()) for name, text in typed.items()}
         try:
             strategy = with_settings(self.original, **changes)
         except UsageError as error:
@@ -49,10 +68,17 @@ class Pick:
             ) from error
         return strategy if strategy == self.original else without_scenario_name(strategy)
 
+    def _retries(self) -> bool:
+        return self.typed.get("on_error", self.original.on_error) == "retry"
+
     def _settings(self) -> list[Field[Any]]:
         """Return the settings that have a control."""
         own = self.original.options()
-        shared = [setting for setting in fields(self.original) if self._control(setting).always]
+        shared = [
+            setting
+            for setting in fields(self.original)
+            if self._control(setting).always or setting.name in FAILURE_SETTINGS
+        ]
         return own + [setting for setting in shared if setting not in own]
 
     def _control(self, setting: Field[Any]) -> Control:
@@ -62,6 +88,8 @@ class Pick:
     def _parse(self, setting: Field[Any], text: str) -> Any:
         if not text:
             return setting.default
+        if setting.name == "retry_delays":
+            return self._delays(text)
         try:
             return _parser(setting)(text)
         except ValueError, KeyError:
@@ -71,6 +99,18 @@ class Pick:
             raise UsageError(
                 what, do=f"Use a value like {_as_text(setting.default)}.", field="strategies"
             ) from None
+
+    def _delays(self, text: str) -> tuple[float, ...]:
+        """Return the delays in a list with commas, as elsewhere on the page, or with the command line's slashes."""
+        with ignoring(UsageError):
+            delays = tuple(map(parse_duration, re.split("[,/]", text.rstrip(",/"))))
+            if all(delays):
+                return delays
+        raise UsageError(
+            f"{title_of(self.original)}: The retry delays can't be {brief(text)}.",
+            do="Enter times longer than 0 seconds, with commas between them, such as 0.5, 1, 2.",
+            field="strategies",
+        )
 
     def latest(self) -> Strategy:
         """Return the strategy, or the original one while a typed setting is invalid."""
@@ -84,7 +124,12 @@ class Pick:
         options = []
         for setting in self._settings():
             name = setting.name
-            text = self.typed.get(name, _as_text(getattr(self.original, name)))
+            if name in RETRY_SETTINGS and not self._retries():
+                continue
+            text = _as_text(getattr(self.original, name))
+            if name == "retry_delays":
+                text = ", ".join(f"{delay:.12g}" for delay in self.original.retry_delays)
+            text = self.typed.get(name, text)
             choices = ("no", "yes") if _parser(setting) is yes_or_no else setting.metadata.get("choices", ())
             _, label, hint, placeholder = self._control(setting)
             if hint is None:

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from labkit.base.background_job import BackgroundJob
 from labkit.base.waiting import becomes_true
@@ -25,6 +25,8 @@ from labkit.playground import saved_comparison
 from labkit.playground.saved_comparison import SavedComparison
 from labkit.playground.session import RaceSession
 from labkit.playground.settings import Settings
+from labkit.results.ranking.focus import requested_focus
+from labkit.results.ranking.goal import Focus
 
 END_TIMEOUT = 120.0  # seconds; the broker may have to restart first
 STOPPED = "Stopped."
@@ -251,6 +253,26 @@ class Playground:
             self.injected_faults += (ScheduledFault(what, worker or None, after, session.turn.number),)
             self.on_change()
 
+    # --- the goal of the results -------------------------------------------------------------
+
+    def _goal(self) -> tuple[str, float | None]:
+        """Return the focus and the deadline of the latest comparison, as ``Settings`` has them."""
+        if self.last_settings is not None:
+            return self.last_settings.focus, self.last_settings.deadline
+        if self.results is None:
+            return "", None
+        return requested_focus(self.results.results), self.results.deadline
+
+    def _rerank(self, results: Comparison, focus: str, deadline: float | None) -> None:
+        """Rank the finished ``results`` as a race with this focus and this deadline would have."""
+        if self.last_settings is not None:
+            self.last_settings = replace(self.last_settings, focus=focus, deadline=deadline)
+            scenario = self.last_settings.source.scenario
+            if scenario is not None and not focus:
+                focus = scenario.focus
+        self.results = results.with_goal(cast("Focus", focus) or None, deadline)
+        self.message = self.results.text
+
     # --- save and load -----------------------------------------------------------------------
 
     def code(self) -> str:
@@ -283,8 +305,11 @@ class Playground:
         self._require_idle()
         results, self.last_settings, self.injected_faults = saved_comparison.read(Path(path))
         strategies = tuple(Strategy.from_settings(result.settings) for result in results)
-        self.settings = self.last_settings or replace(self.settings, strategies=strategies)
         self.results = results
+        focus, deadline = self._goal()
+        self.settings = self.last_settings or replace(
+            self.settings, strategies=strategies, focus=focus, deadline=deadline
+        )
         self.race = None
         self.problem = None
         self._say(f"Loaded {Path(path).name}: {results.text}")

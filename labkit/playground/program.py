@@ -94,6 +94,8 @@ def _fault(fault: Fault) -> str:
     if fault.worker:
         arguments.append(literal(fault.worker))
     arguments.append(f"after={fault.after:g}")
+    if fault.seconds is not None:
+        arguments.append(f"seconds={fault.seconds:g}")
     if isinstance(fault, ScheduledFault) and fault.which:
         arguments.append(f"which={fault.which}")
     return f"{type(fault).__name__}({', '.join(arguments)})"

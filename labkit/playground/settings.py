@@ -2,7 +2,7 @@
 
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import KW_ONLY, asdict, dataclass, field, replace
 from typing import Any
 
 from labkit.base import checks
@@ -25,6 +25,7 @@ from labkit.playground.limits import (
     MAX_RUN_SECONDS,
     MAX_WORKERS,
     TooLargeError,
+    check_failure_delays,
     check_first_worker,
     check_length,
 )
@@ -48,8 +49,8 @@ class Settings:
 
     The constructor accepts invalid settings. To check them, call ``problems()`` or ``validate()``.
 
-    With a file's ``speed_up``, give the latency and the times of faults as they are on your clock. The results are in
-    the file's own time.
+    With a file's ``speed_up``, give the latency and the times of faults as they are on your clock. The results, the
+    deadline and the retry delays are in the file's own time.
 
     Attributes:
         workload: The source of the tasks. Use the name of a scenario, a name in ``tasks.WORKLOADS``, ``"costs"`` or
@@ -68,9 +69,12 @@ class Settings:
         latency: The one-way latency between the workers and the broker, in seconds.
         in_turn: If True, run the strategies one after another even if they could race side by side.
         simulated: If True, work out the results with the model instead of a broker. This allows any length of run
-            and up to 1,000 workers, but no faults. A file's ``speed_up`` is ignored.
+            and up to 1,000 workers, but no faults or failing tasks. A file's ``speed_up`` is ignored.
         focus: What the verdict is about; see ``Scenario`` for the choices. An empty string leaves that to the
             scenario or the workload.
+        deadline: The seconds within which a task should finish, or None. The share of tasks on time then decides.
+        fail_once: The share of the tasks, from 0 to 1, that fail at their first attempt.
+        fail_always: The share of the tasks that fail at every attempt.
 
     Example:
         >>> settings = Settings.for_scenario("uneven", speeds=(1, 0.5))
@@ -94,6 +98,10 @@ class Settings:
     in_turn: bool = False
     simulated: bool = False
     focus: str = ""
+    _: KW_ONLY
+    deadline: float | None = None
+    fail_once: float = 0.0
+    fail_always: float = 0.0
 
     def __post_init__(self) -> None:
         if isinstance(self.command, str):  # ``plan`` refuses anything else
@@ -123,6 +131,8 @@ class Settings:
             seconds_per_dot=scenario.seconds_per_dot,
             scheduled_faults=tuple(ScheduledFault(**vars(fault)) for fault in scenario.faults),
             latency=scenario.latency,
+            fail_once=scenario.fail_once,
+            fail_always=scenario.fail_always,
         )
         return replace(settings, **changes)
 
@@ -200,6 +210,10 @@ class Settings:
             arguments["latency"] = self.latency
         if tuple(faults) != (scenario.faults if scenario else ()):
             arguments["faults"] = faults
+        if self.fail_once != (scenario.fail_once if scenario else 0):
+            arguments["fail_once"] = self.fail_once
+        if self.fail_always != (scenario.fail_always if scenario else 0):
+            arguments["fail_always"] = self.fail_always
         if scenario is None:
             arguments["title"] = self.source.title
         elif arguments:
@@ -210,6 +224,8 @@ class Settings:
             arguments["in_turn"] = True
         if self.focus:
             arguments["focus"] = self.focus
+        if self.deadline is not None:
+            arguments["deadline"] = self.deadline
         return arguments
 
     def _speed_up(self) -> float:
@@ -234,9 +250,7 @@ class Settings:
         for name in arguments.keys() & {"seconds_per_dot", "latency"}:
             arguments[name] *= factor
         if "faults" in arguments:
-            arguments["faults"] = [
-                replace(fault, after=fault.after * factor) for fault in arguments["faults"]
-            ]
+            arguments["faults"] = [fault.faster(1 / factor) for fault in arguments["faults"]]
         return {**arguments, "speed_up": factor}
 
     def _worker_arguments(self) -> dict[str, Any]:
@@ -294,6 +308,7 @@ class Settings:
             self._warnings(plan)
             check_length(plan, self.source)
             check_first_worker(plan)
+            check_failure_delays(plan)
         return plan
 
     def _warnings(self, plan: ComparisonPlan) -> list[str]:

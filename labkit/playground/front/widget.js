@@ -182,10 +182,13 @@ function render({ model, el }) {
     if (isShortcut) return;
     // Otherwise JupyterLab would use the arrow keys and Enter to move between cells.
     event.stopPropagation();
-    if (key === "Enter" && (event.ctrlKey || event.metaKey || target.matches("input"))) {
+    // Enter in the results' own Deadline field must not replace them with a new race.
+    const isInMenu = target.matches(".lkp-menu input");
+    if (key === "Enter" && (event.ctrlKey || event.metaKey || (target.matches("input") && !isInMenu))) {
       event.preventDefault();
       send({ action: "run" });
-    } else if (key === "Escape") {
+    } else if (key === "Escape" || (key === "Enter" && isInMenu)) {
+      if (isInMenu) event.preventDefault();
       const menu = page.querySelector("details[open]");
       menu?.querySelector("summary").click();
       menu?.querySelector("summary").focus();
