@@ -1,64 +1,127 @@
-"""Collect the waits that ``waits`` draws, and put them into words."""
+"""Collect the waits or the times to finish that ``waits`` draws, and put them into words."""
 
-from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 import numpy as np
 
-from labkit.base.words import called, duration, listed, natural, plural, some
-from labkit.charts.drawing.chart_input import value_range
+from labkit.base.words import called, duration, natural, plural, some
 from labkit.charts.drawing.comparison_frame import missing_label
 from labkit.ledger import Kind
 from labkit.results.comparisons.comparison import Comparison, Result
 from labkit.results.phrases import capitalized, one_line, quoted
 from labkit.results.ranking.focus import Group, key_of
-from labkit.results.ranking.measures import MIN_TASKS_FOR_P95, Measure, task_measure
+from labkit.results.ranking.measures import MIN_TASKS_FOR_P95, late_share
 from labkit.results.run_facts.facts import RunFacts
-from labkit.results.verdict_wording.chance import clear_lead, is_random
 
-MAX_NAMES_LENGTH = 56  # characters of a list of strategies in a title
 MAX_CUSTOMERS_NAMED = 3
 
 
+class Milestone(NamedTuple):
+    """The moment up to which tasks are timed, as a ``noun`` and a ``verb``, and the chart's words for that time."""
+
+    noun: str
+    verb: str
+    time: str
+    times: str
+    title: str
+    x_label: str
+    y_label: str
+
+
+START = Milestone(
+    noun="start",
+    verb="started",
+    time="wait",
+    times="waits",
+    title="How long tasks waited to start",
+    x_label="Tasks, from the shortest wait to the longest",
+    y_label="Wait from publishing to start",
+)
+FINISH = Milestone(
+    noun="finish",
+    verb="finished",
+    time="time to finish",
+    times="times to finish",
+    title="How long tasks took to finish",
+    x_label="Tasks, from the quickest to the slowest",
+    y_label="Time from publishing to finishing",
+)
+
+
 class WaitLine:
-    """The waits of one strategy, for a group of tasks or for all of them.
+    """One strategy's times from publishing to a milestone, for a group of tasks or for all of them.
 
     Attributes:
-        seconds: The wait of each task that was started, in real seconds and in ascending order.
-        summary: The percentiles of these waits, as in the comparison's table.
-        total: The number of tasks, including those that never started.
+        seconds: The time of each task that reached the milestone, in real seconds and in ascending order.
+        summary: The percentiles of these times, as in the comparison's table.
+        total: The number of tasks, including those that never reached the milestone.
     """
 
-    def __init__(self, result: Result, group: Group | None) -> None:
+    def __init__(self, result: Result, group: Group | None, milestone: Milestone) -> None:
         self.result = result
+        self.group = group
+        self.milestone = milestone
         times = result.facts.times
         task_ids = group.task_ids(result) if group else None
-        waited = times.waited
-        chosen = waited.values() if task_ids is None else map(waited.get, task_ids & waited.keys())
+        by_task = times.took if milestone is FINISH else times.waited
+        chosen = by_task.values() if task_ids is None else map(by_task.get, task_ids & by_task.keys())
         self.seconds = np.sort(np.fromiter(chosen, dtype=float))
-        self.summary = times.waits(task_ids)
+        self.summary = times.times_to_finish(task_ids) if milestone is FINISH else times.waits(task_ids)
         self.total = max(result.total if task_ids is None else len(task_ids), len(self.seconds))
 
     @property
-    def never_started(self) -> int:
-        """The number of tasks that no worker started."""
+    def never(self) -> int:
+        """The number of tasks that never reached the milestone."""
         return self.total - len(self.seconds)
-
-    @property
-    def has_p95(self) -> bool:
-        """True if at least 95% of the tasks started."""
-        return self.summary.count > 0 and self.never_started <= 0.05 * self.total
-
-    @property
-    def p95_text(self) -> str:
-        """The 95th percentile in the workload's own units, or a dash if no task started."""
-        return self.result.facts.time_text(self.summary.p95) if self.summary.count else "–"
 
     @property
     def warning(self) -> str:
         """What the line's label has to say about tasks that weren't done, or ""."""
-        if self.never_started:
-            return f"{self.never_started:,} {_never_started([self.result])}"
-        return "" if self.result.complete else missing_label(self.result)
+        if self.never:
+            return f"{self.never:,} {self._never_text}"
+        if self.result.complete or self.milestone is FINISH:
+            return ""
+        return missing_label(self.result)
+
+    def on_time(self, deadline: float) -> str:
+        """Return the share of all the line's tasks that met the deadline, exactly as the verdict writes it."""
+        return late_share(deadline, self.group).text(self.result)
+
+    def title(self) -> str:
+        """Return the title of a chart with no other run."""
+        tasks = tasks_of(self.group)
+        if self.never:
+            amount = f"{self.never:,} of the {tasks.removeprefix('the ')}"
+            return f"{amount if self.group else plural(self.never, 'task')} {self._never_text}"
+        if not self.total:
+            return f"{capitalized(tasks)} are missing from this run"
+        time = self.result.facts.time_text(self.summary.p95)
+        limit = "immediately" if time == duration(0) else f"within {time}"
+        return (
+            f"{'All' if self.total < MIN_TASKS_FOR_P95 else '95% of'} {tasks} {self.milestone.verb} {limit}"
+        )
+
+    def sentence(self, deadline: float | None) -> str:
+        """Return the line's numbers in words."""
+        time_text = self.result.facts.time_text
+        summary = self.summary
+        whose = f" for {self.group.name}" if self.group else ""
+        numbers = (
+            f"the median {self.milestone.time}{whose} was {time_text(summary.median)},"
+            f" the 95th percentile {time_text(summary.p95)}, and the longest {time_text(summary.longest)}"
+        )
+        if not summary.count:
+            numbers = f"none of {tasks_of(self.group) if self.group else 'the tasks'} {self.milestone.verb}"
+        elif deadline is not None:
+            numbers += f"; {self.on_time(deadline)} were on time"
+        warning = f" ({self.warning})" if self.warning else ""
+        return f"With {quoted(self.result.name)}, {numbers}{warning}."
+
+    @property
+    def _never_text(self) -> str:
+        if has_unseen_tasks(self.result.facts):
+            return f"had no recorded {self.milestone.noun}"
+        return f"never {self.milestone.verb}"
 
 
 def has_publish_times(facts: RunFacts) -> bool:
@@ -71,141 +134,39 @@ def has_unseen_tasks(facts: RunFacts) -> bool:
     return bool(facts.counts.handed_over or facts.counts.done_elsewhere or facts.counts.unknown)
 
 
-def knows_waits(result: Result) -> bool:
-    """Return True if the record says when this run's tasks were published and when they were started."""
+def knows_times(result: Result, milestone: Milestone) -> bool:
+    """Return True if the record says when this run's tasks were published and when they reached the milestone."""
     facts = result.facts
-    return facts.waits_are_known and not facts.counts.handed_over and has_publish_times(facts)
+    if facts.counts.handed_over or not has_publish_times(facts):
+        return False
+    return milestone is FINISH or facts.waits_are_known
 
 
-def unknown_note(comparison: Comparison) -> str:
+def unknown_note(comparison: Comparison, milestone: Milestone) -> str:
     """Return which runs have no line, and why, or "" if all have one."""
-    unknown = [result for result in comparison if not knows_waits(result)]
+    unknown = [result for result in comparison if not knows_times(result, milestone)]
     if not unknown:
         return ""
     where = f" with {some([quoted(result.name) for result in unknown], 3)}" if len(comparison) > 1 else ""
-    step = "started" if any(has_publish_times(result.facts) for result in unknown) else "was published"
-    return f"The waits are unknown{where}, because the lab didn't see when each task {step}."
+    step = milestone.verb if any(has_publish_times(result.facts) for result in unknown) else "was published"
+    return f"The {milestone.times} are unknown{where}, because the lab didn't see when each task {step}."
 
 
 def tasks_of(group: Group | None) -> str:
     """Return a group's tasks as a noun: "short tasks", "the other customers' tasks"."""
     if group is None:
         return "tasks"
-    if group.label_of is not key_of:
-        return group.name
-    return f"{group.name}' tasks" if group.name.endswith("s") else f"{group.name}'s tasks"
+    return group.tasks_name if group.label_of is key_of else group.name
 
 
-def heading_of(group: Group | None, is_short: bool) -> str:
+def heading_of(group: Group | None, milestone: Milestone, is_short: bool) -> str:
     """Return what a panel's vertical axis shows."""
     if group is None:
-        return "Wait from publishing to start"
-    heading = f"Wait for {group.name}"
+        return milestone.y_label
+    heading = f"{capitalized(milestone.time)} for {group.name}"
     if is_short or group.label_of is not key_of:
         return heading
     if len(group.labels) > MAX_CUSTOMERS_NAMED:
         return f"{heading} ({len(group.labels):,} of them)"
     names = [called(one_line(key), 12) or "no key" for key in sorted(group.labels, key=natural)]
     return f"{heading} ({', '.join(names)})"
-
-
-def title_of(comparison: Comparison, lines: Sequence[WaitLine], group: Group | None) -> str:
-    """Return the finding of the first panel. Only a strategy that finished every task gets credit for its waits."""
-    if stalled := [line for line in lines if line.never_started]:
-        return _stalled_title(stalled, len(comparison), group)
-    lines = [line for line in lines if line.total]
-    results = [line.result for line in lines]
-    if not results:
-        return f"{capitalized(tasks_of(group))} are missing from these runs"
-    is_few = all(line.total < MIN_TASKS_FOR_P95 for line in lines)
-    nearly_all = f"{'All' if is_few else '95% of'} {tasks_of(group)} started"
-    p95 = task_measure("p95", "wait", group)
-    slowest = max(results, key=p95.value)
-    bound = f"{nearly_all} {_within(p95, slowest)}"
-    if len(comparison) == 1:
-        return bound
-    doubt = comparison.verdict.doubt
-    if not comparison.verdict.unfair and not (doubt and doubt.reason in ("chance", "outage")):
-        half = f"Half of {tasks_of(group) if group else 'the tasks'} started"
-        for opening, measure in ((nearly_all, p95), (half, task_measure("median", "wait", group))):
-            if contrast := _contrast(results, measure, len(comparison)):
-                return f"{opening} {contrast}"
-        if any(p95.beats(result, slowest) for result in results if result.complete):
-            return f"{bound}, and the gaps between strategies may be chance"
-    return f"{bound} with {strategies_text(results, len(comparison))}"
-
-
-def strategies_text(results: Sequence[Result], compared: int) -> str:
-    """Return some of the ``compared`` strategies for a title: all by name, unless that gets too long."""
-    if len(results) == compared > 1:
-        return "both strategies" if compared == 2 else f"all {compared} strategies"
-    names = listed([quoted(result.name) for result in results])
-    if len(results) == 1 or len(names) <= MAX_NAMES_LENGTH:
-        return names
-    shortest = min((quoted(result.name) for result in results), key=len)
-    others = "one other strategy" if len(results) == 2 else f"{len(results) - 1} other strategies"
-    return f"{shortest} and {others}"
-
-
-def where_missing(counts: Sequence[tuple[Result, int]], compared: int) -> str:
-    """Return the end of a title that gave the highest of these counts: " with “a”, and 5 with “b”"."""
-    if compared == 1:
-        return ""
-    most = max(count for _, count in counts)
-    text = f" with {strategies_text([result for result, count in counts if count == most], compared)}"
-    if fewer := [(result, count) for result, count in counts if count < most]:
-        amount = value_range([count for _, count in fewer])
-        text += f", and {amount} with {strategies_text([result for result, _ in fewer], compared)}"
-    return text
-
-
-def description(lines: Sequence[WaitLine], group: Group | None) -> Iterator[str]:
-    """Yield a sentence with the numbers of each line."""
-    for line in lines:
-        time_text = line.result.facts.time_text
-        waits = line.summary
-        numbers = (
-            f"the median wait{f' for {group.name}' if group else ''} was {time_text(waits.median)},"
-            f" the 95th percentile {line.p95_text}, and the longest {time_text(waits.longest)}"
-        )
-        if not waits.count:
-            numbers = f"none of {tasks_of(group) if group else 'the tasks'} started"
-        warning = f" ({line.warning})" if line.warning else ""
-        yield f"With {quoted(line.result.name)}, {numbers}{warning}."
-
-
-def _within(measure: Measure, result: Result) -> str:
-    time = measure.text(result)
-    return "immediately" if time == duration(0) else f"within {time}"
-
-
-def _contrast(results: Sequence[Result], measure: Measure, compared: int) -> str:
-    """Return the shortest waits and the longest, or "" unless they differ by more than noise and chance."""
-
-    def is_ahead(result: Result, other: Result) -> bool:
-        if is_random([result, other]):
-            return clear_lead(result, other, [measure]) is not None
-        return measure.beats(result, other)
-
-    complete = [result for result in results if result.complete]
-    slowest = max(results, key=measure.value)
-    fastest = min(complete, key=measure.value, default=slowest)
-    if not is_ahead(fastest, slowest):
-        return ""
-    leaders = [result for result in complete if not is_ahead(fastest, result)]
-    limit = _within(measure, max(leaders, key=measure.value))
-    rival = f"{measure.text(slowest)} with {quoted(slowest.name)}"
-    link = "but took up to" if limit == "immediately" else "versus"
-    return f"{limit} with {strategies_text(leaders, compared)}, {link} {rival}"
-
-
-def _stalled_title(stalled: Sequence[WaitLine], compared: int, group: Group | None) -> str:
-    counts = [(line.result, line.never_started) for line in stalled]
-    most = max(count for _, count in counts)
-    amount = f"{most:,} of the {tasks_of(group).removeprefix('the ')}" if group else plural(most, "task")
-    return f"{amount} {_never_started([line.result for line in stalled])}{where_missing(counts, compared)}"
-
-
-def _never_started(results: Sequence[Result]) -> str:
-    is_unsure = any(has_unseen_tasks(result.facts) for result in results)
-    return "had no recorded start" if is_unsure else "never started"
