@@ -431,6 +431,19 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     assert files["jobs-csv-verdict.png"].startswith(b"\x89PNG")
     assert b"<svg" in files["jobs-csv-verdict.svg"] and b"jobs.csv" in files["jobs-csv-verdict.svg"]
 
+    # A deadline re-ranks the results, and Enter closes its controls instead of starting a race.
+    page.get_by_text("Change goal").click()
+    deadline = page.get_by_role("textbox", name="Deadline")
+    deadline.press_sequentially("45")
+    wait_for_banner(page, "within 45 s")
+    page.locator(".lkp-result img").first.wait_for(timeout=RUN)
+    wait_until_everything_fits(page)
+    deadline.press("Enter")
+    deadline.wait_for(state="hidden", timeout=RUN)
+    open_tab(page, "Table")
+    assert page.get_by_role("rowheader", name="within 45 s").count() == 1
+    assert "Run" in page.locator(".lkp-run").inner_text()
+
     # The focus stays on the page when a result takes the place of the race.
     open_tab(page, "Replay")
     page.locator(".lkp-race .lk-picture").focus()

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from bs4 import BeautifulSoup
+from support.playground_page import enter, press, shown, text
 from support.results import simulated_runs
 from support.waiting import until
 
@@ -47,25 +47,6 @@ def page(tmp_path, monkeypatch):
     page = Page(Playground(Settings.for_scenario("uneven")), [VipLane(prefetch=1)])
     yield page
     page._background.shutdown(cancel_futures=True)
-
-
-def shown(page):
-    return BeautifulSoup(json.loads(page.widget.state)["markup"], "html.parser")
-
-
-def text(page, selector):
-    return " ".join(" ".join(element.get_text() for element in shown(page).select(selector)).split())
-
-
-def press(page, action, value=""):
-    page.receive({"action": action, "value": value})
-
-
-def enter(page, name, value):
-    """Change a control, which has to be on the page."""
-    control = shown(page).find(attrs={"name": name})
-    assert control is not None and not control.has_attr("disabled"), name
-    page.receive({"action": "set", "name": name, "value": value})
 
 
 def labels(page):
