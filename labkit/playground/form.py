@@ -303,6 +303,12 @@ class Form:
         return names if row.worker in names else [*names, row.worker]
 
     @property
+    def focus(self) -> str:
+        """The chosen focus or else the scenario's, or "" if the lab will pick one from the results."""
+        scenario = SCENARIOS.get(self.workload)
+        return self.goal.focus or (scenario.focus if scenario else "")
+
+    @property
     def file_name(self) -> str:
         """The name of the uploaded file."""
         return Path(self.file).name

@@ -72,6 +72,6 @@ class TypedGoal:
     def rule(self, focus: str) -> str:
         """Return how the winner is picked. ``focus`` is the one in force, or "" if the lab hasn't picked it yet."""
         if self.deadline.strip():
-            tasks = FAVORED_TASKS.get(focus, "all tasks")
-            return f"Only the share of {tasks} that finish within the deadline decides. An undone task counts as late."
+            tasks = FAVORED_TASKS.get(focus, "tasks")
+            return f"All that counts is the share of {tasks} that finish within the deadline. An undone task counts as late."
         return f"The strategies with the fewest undone tasks come first. Among them, {NUMBERS[focus]}."

@@ -76,7 +76,7 @@ def _obstacle(settings: Settings, outline: ComparisonPlan | RoughPlan) -> str:
     if settings.fail_once or settings.fail_always:
         faults = " and remove the faults" if settings.faults else ""
         return (
-            "The model can't simulate tasks that fail. To simulate it instead, set both percentages of failing tasks"
+            "The model can't simulate failing tasks. To use Simulate, set both percentages under Failing tasks"
             f" to 0{faults}."
         )
     if settings.faults:

@@ -397,6 +397,9 @@ class Settings:
         check_kind(self.worker_kind, self.command, self.strategies)
         if self.simulated and self.worker_kind != "threads":
             raise UsageError("The model simulates only worker threads.", do=USE_THREADS, field="worker_kind")
+        if (self.fail_once or self.fail_always) and self._worker_kinds() != {"threads"}:
+            setting = "fail_once" if self.fail_once else "fail_always"
+            raise UsageError("Failing tasks only work with worker threads.", do=USE_THREADS, field=setting)
         limit = self._max_workers()
         noun = "workers" if self._worker_kinds() == {"threads"} else "worker processes"
         if len(self.speeds) > limit and not self.simulated:

@@ -134,3 +134,9 @@ def test_simulate_is_not_offered_while_tasks_fail(page):
     assert "failing tasks" in text(page, "[role=alert]") and "fail_" not in text(page, "[role=alert]")
     enter(page, "fail_always", "0")
     assert page.form.settings.simulated
+
+
+def test_failing_tasks_need_threads(page):
+    enter(page, "fail_once", "10")
+    enter(page, "worker_kind", "processes")
+    assert page.form.problem.field == "fail_once" and "fail_" not in text(page, "[role=alert]")
