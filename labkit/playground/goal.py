@@ -73,5 +73,5 @@ class TypedGoal:
         """Return how the winner is picked. ``focus`` is the one in force, or "" if the lab hasn't picked it yet."""
         if self.deadline.strip():
             tasks = FAVORED_TASKS.get(focus, "tasks")
-            return f"All that counts is the share of {tasks} that finish within the deadline. An undone task counts as late."
+            return f"All that matters is the share of {tasks} that finish on time. An undone task counts as late."
         return f"The strategies with the fewest undone tasks come first. Among them, {NUMBERS[focus]}."
