@@ -32,9 +32,11 @@ def largest_price(
     """Return the price, or None if no strategy beats a winner on any measure."""
     if not winners or len(ranked) < 2:
         return None
-    # Leaving tasks undone makes any run look fast, so such a run counts only if there is no other.
+    # Leaving tasks undone makes any run look fast, so such a run counts only if there is no other,
+    # and if it gave up on those tasks deliberately.
     peers = [result for result in ranked if result.missing <= winners[0].missing]
-    others = peers if len(peers) > 1 else ranked
+    deliberate = [result for result in ranked if result.sheds_load or result.dead_lettered == result.missing]
+    others = peers if len(peers) > 1 else deliberate
     candidates = [TOTAL_TIME, *finish_measures(ranked, groups), LONGEST_WAIT, FAILED_ATTEMPTS]
     if not groups:
         candidates.append(FINISH_MEAN)
@@ -46,11 +48,12 @@ def largest_price(
     if not prices:
         return None
     # Any wait is many times as long as a wait of almost zero, so the average task sets the scale for short times.
-    min_seconds = max(NOISE_SECONDS, fmean(winners[0].facts.work.values()))
+    min_seconds = max(NOISE_SECONDS, fmean(prices[0].winner.facts.work.values() or [0.0]))
 
     def growth(price: Price) -> float:
         before = price.measure.value(price.other)
         scale = max(before, 1.0 if price.measure.quantity == "count" else min_seconds)
         return (price.measure.value(price.winner) - before) / scale
 
-    return max(prices, key=growth)
+    # The longest wait is about a single task, so any other price is more important.
+    return max(prices, key=lambda price: (price.measure is not LONGEST_WAIT, growth(price)))

@@ -10,7 +10,6 @@ from labkit.results.run_facts.slot_use import Period, SlotFinder, most_in_use, s
 
 MAJORITY = 0.5  # the share of a time that something must take up to count as its cause
 FAULT_TIME_ROUNDING = 0.05  # seconds
-DELIVERY_LAG = 0.25  # seconds
 
 
 class Newcomer(NamedTuple):
