@@ -172,7 +172,7 @@ def test_tasks_without_an_acknowledgement_are_not_counted_as_done(lab):
         [Strategy(ack="forgotten", prefetch=1), Strategy()], tasks.equal(6), 2, loads=False
     )
     assert comparison[0].done == 0
-    assert comparison.headline.startswith("“prefetch 1, forgotten ack” left 6 of 6 tasks stranded")
+    assert (comparison[0].stranded, comparison.winners) == (6, [comparison[1]])
 
 
 @pytest.mark.parametrize("how", [{"speeds": [1, 3]}, {"workers": [1, 3]}, {"speeds": np.array([1, 3])}])

@@ -83,8 +83,8 @@ def test_a_message_ttl_is_sped_up_with_the_tasks(lab):
         lab, [Expiring(prefetch=1), "prefetch=1,name=kept"], [100] * 15, workers=3, speed_up=20
     )
     assert [result.lost for result in comparison] == [6, 0]
-    trade_off = comparison.verdict.trade_off  # shorter waits, at the cost of the expired tasks
-    assert (trade_off.leader.name, trade_off.rival.name) == ("Expiring", "kept")
+    assert winners(comparison) == ["kept"]
+    assert comparison.verdict.price.other.name == "Expiring"  # its other tasks finished sooner
 
 
 def test_a_polling_interval_is_sped_up_with_the_tasks(lab):

@@ -21,7 +21,7 @@ MIN_WORK_SECONDS = 2.5  # of a worker that has its own queue
 MANY_TIMES = 3  # a strategy that is this many times as fast as the slowest one may be too short for the chart
 MAX_HATCHED = 0.15
 
-# The strategies that win or, if it's a trade-off, the one that leads. All others must lose.
+# The strategies that may win. All others must lose.
 BEST = {
     "uneven": {"prefetch 1"},
     "slow-worker": {"consumer priorities"},
@@ -131,9 +131,7 @@ def most_work(result):
 
 def check_race(comparison, best, problems=()):
     """Fail unless only the ``best`` strategies lead. A busy computer excuses ``problems``, but no wrong winner."""
-    trade_off = comparison.verdict.trade_off
-    leaders = [trade_off.leader] if trade_off else comparison.winners
-    names = {result.name for result in leaders}
+    names = {result.name for result in comparison.winners}
     assert not names or names & best, comparison.text
     if not names or not names <= best:
         problems = [*problems, comparison.text]

@@ -45,9 +45,12 @@ def _may_be_chance(measure: Measure, better: Result, worse: Result) -> bool:
     if measure.quantity == "count":
         # Exactly how many tasks a fault catches is a matter of timing.
         return low > 0 and bool(better.facts.faults) and high - low <= math.sqrt(low + high)
+    count = len(measure.group.task_ids(better)) if measure.group else better.total
+    if measure.quantity == "share" and low > 0 and round((high - low) * count) <= 1:
+        # A single task may have been right at the deadline.
+        return not better.facts.conditions.simulated
     if not is_random([better, worse]):
         return False
-    count = len(measure.group.task_ids(better)) if measure.group else better.total
     if measure.quantity == "share":
         return high - low <= 2 * math.sqrt((low * (1 - low) + high * (1 - high)) / count)
     work = better.facts.work.values()

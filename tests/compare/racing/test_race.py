@@ -318,7 +318,7 @@ def test_a_restart_from_outside_the_race_is_noticed(lab, referee):
     comparison = referee.results()
     assert [[fault.kind for fault in result.facts.faults] for result in comparison] == [["disconnection"]] * 2
     assert (comparison.verdict.doubt.reason, comparison.winners) == ("outage", [])
-    assert comparison.headline.startswith("Every worker lost its connection")
+    assert "every worker lost its connection" in comparison.text
 
 
 @pytest.mark.night

@@ -212,7 +212,7 @@ def test_a_scaler_that_never_lets_a_task_finish_ends_the_run(lab):
     assert (result.done, result.stranded, result.lost) == (0, 1, 0)
     assert result.interrupted == result.redelivered + 1 == scaler.MAX_FRUITLESS_ROUNDS
     assert not result.facts.faults
-    assert "removing busy workers" in comparison.headline
+    assert scaling_causes.of_giving_up(result.facts).text() in comparison.text
 
 
 @pytest.fixture
