@@ -103,7 +103,6 @@ def test_nothing_overlaps_when_the_scaler_flaps(workers, rounds, compact):
         for line in chart.axes[0].lines:
             for point, other in combinations(line.get_transform().transform(line.get_xydata()), 2):
                 assert max(abs(point - other)) >= 0.99 * line.get_markersize() * chart.dpi / 72
-        assert str(workers * rounds) in chart.title
 
 
 def test_a_timeline_shows_a_worker_as_idle_only_while_it_runs():

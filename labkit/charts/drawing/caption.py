@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Sequence
 
-from labkit.base.words import duration, listed, plural
+from labkit.base.words import listed, plural
 from labkit.charts.drawing.chart_input import value_range
 from labkit.charts.drawing.text_metrics import fit, width_of
 from labkit.faults import JOIN
@@ -20,7 +20,8 @@ MAX_FAULTS_NAMED = 5
 
 def setup_of(runs: Sequence[RunFacts]) -> list[str]:
     """Return the runs' tasks, workers, speeds, latency and faults, as phrases. What wasn't recorded is left out."""
-    parts = [_tasks(runs), _team(runs), _slots(runs), _latency(runs), *_faults(runs)]
+    failing = dict.fromkeys(facts.conditions.failing for facts in runs)
+    parts = [_tasks(runs), *failing, _team(runs), _slots(runs), _latency(runs), *_faults(runs)]
     return [part for part in parts if part]
 
 
@@ -104,7 +105,7 @@ def _faults(runs: Sequence[RunFacts]) -> list[str]:
     phrases = []
     for fault in sorted(hits, key=lambda fault: fault.after):
         victims = hits[fault]
-        phrase = f"{fault.event} after {duration(fault.after * runs[victims[0]].conditions.speed_up)}"
+        phrase = fault.timed_event(runs[victims[0]].conditions.speed_up)
         if len(victims) < len(runs):
             phrase += f" in {len(victims)} of {len(runs)} runs"
         phrases.append(phrase)

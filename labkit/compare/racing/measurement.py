@@ -18,6 +18,7 @@ def planned_conditions(plan: ComparisonPlan, index: int) -> Conditions:
         compared=True,
         title=plan.title,
         description=plan.description,
+        failing=plan.failing.text(),
         focus=plan.focus,
         deadline=plan.setup.deadline or 0.0,
         speed_up=plan.speed_up,

@@ -156,7 +156,7 @@ class Comparison:
 
     @property
     def text(self) -> str:
-        """The verdict: the answer, its cause and its price, in at most 80 words unless the warnings alone need more.
+        """The verdict: the answer, its cause and its price, in at most 100 words unless the warnings need more.
 
         Unless the baseline lost on the deciding number, the runner-up stands in for it. A cause is given only if
         it accounts for more than half of the difference. A warning that the result can't be trusted is never left out.

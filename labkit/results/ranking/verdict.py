@@ -10,6 +10,7 @@ from labkit.results.ranking.measures import Measure
 from labkit.results.ranking.price import Price, largest_price
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.unseen_work import is_rankable
+from labkit.results.run_facts.worker_activity import newcomers
 
 
 class Verdict:
@@ -89,7 +90,9 @@ class Verdict:
     def teams_differ(self) -> bool:
         """True if the strategies had different numbers of workers, or a scaler, so that time says little about cost."""
         is_scaled = any(result.facts.scaling is not None for result in self.results)
-        return is_scaled or len({result.workers for result in self.results}) > 1
+        # A worker that joins is offered to every strategy, even if one has no use for it.
+        sizes = {result.workers - len(newcomers(result.facts)) for result in self.results}
+        return is_scaled or len(sizes) > 1
 
     def _doubt_about(self, leaders: Sequence[Result]) -> Doubt | None:
         if self.unseen and len(self.ranked) < 2:

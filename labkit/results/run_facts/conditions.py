@@ -43,6 +43,7 @@ class Conditions:
     # The workload
     title: str = _entry(as_text, RACE, MODEL)
     description: str = _entry(as_text, RACE, MODEL)
+    failing: str = _entry(as_text)  # how many tasks the lab made fail: "6 tasks fail once"
     random_workload: bool = _entry(is_true, MODEL)  # the tasks were drawn at random
     # How many times as fast as the workload's own clock the run was
     speed_up: float = _entry(lambda value: as_positive(value) or 1.0, RACE, MODEL)

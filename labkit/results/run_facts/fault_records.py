@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from labkit.base.words import called
+from labkit.base.words import called, duration
 from labkit.faults import JOIN, find_fault
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.connections import LIFECYCLE, connection_times
@@ -50,6 +50,13 @@ class FaultRecord(NamedTuple):
             }
             return events.get(self.what, "a fault happened")
         return kind.past.format(worker=worker)
+
+    def timed_event(self, speed_up: float) -> str:
+        """Return what happened and when, in the workload's own time: "worker-1 was killed after 3.0 s"."""
+        start = duration(self.after * speed_up)
+        if self.seconds:
+            return f"every attempt failed from {start} to {duration((self.after + self.seconds) * speed_up)}"
+        return f"{self.event} after {start}"
 
     def matches(self, other: FaultRecord) -> bool:
         """Return True if the other fault is the same one in another run."""

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from itertools import groupby, pairwise
 from math import inf
+from operator import attrgetter
 from statistics import fmean
 from typing import NamedTuple
 
@@ -73,14 +74,15 @@ def _longer_run(better: Result, worse: Result, enough: float) -> Finding | None:
     last = activity.last_attempt(facts)
     if cause := _joining(better, worse, enough):
         return cause
-    rival = activity.last_attempt(better.facts).worker
-    # Waiting just as long for each of more tasks isn't a matter of slow deliveries.
-    more_tasks = facts.deliveries_per_worker[last.worker] / better.facts.deliveries_per_worker[rival]
-    better_fetching = activity.fetching_per_slot(better.facts, rival) * max(1.0, more_tasks)
-    if activity.fetching_per_slot(facts, last.worker) - better_fetching > enough:
-        fetches = activity.fetch_times(facts, last.worker)
-        is_polling = last.worker in facts.conditions.poll_intervals
-        return kinds.SlowDeliveries(last.worker, facts.workload_seconds(fmean(fetches)), is_polling)
+    ends = {attempt.worker: attempt.ended for attempt in sorted(facts.attempts, key=attrgetter("ended"))}
+    first_to_stop = min((ends.get(name, 0.0) for name in activity.undisturbed_workers(facts)), default=0.0)
+    # If the whole team ran late, it doesn't matter which worker happened to be last.
+    if last.ended - first_to_stop <= enough:
+        return _slow_deliveries(better, worse, _hardest_worker(facts), _hardest_worker(better.facts), enough)
+    if cause := _slow_deliveries(
+        better, worse, last.worker, activity.last_attempt(better.facts).worker, enough
+    ):
+        return cause
     # A smaller team needs no explanation.
     if worse.slots < better.slots:
         return None
@@ -97,6 +99,22 @@ def _longer_run(better: Result, worse: Result, enough: float) -> Finding | None:
     if facts.busy_per_slot[last.worker] - max(better.facts.busy_per_slot.values()) > enough:
         return _uneven_work(better, worse, last.worker, enough)
     return _wait(facts, wait, None, enough) if wait else None
+
+
+def _hardest_worker(facts: RunFacts) -> str:
+    return max(facts.workers, key=facts.deliveries_per_worker.__getitem__)
+
+
+def _slow_deliveries(better: Result, worse: Result, worker: str, rival: str, enough: float) -> Finding | None:
+    """Return the cause if the worker spent much longer waiting for its tasks than the ``rival`` in the better run."""
+    facts = worse.facts
+    # Waiting just as long for each of more tasks isn't a matter of slow deliveries.
+    more_tasks = facts.deliveries_per_worker[worker] / better.facts.deliveries_per_worker[rival]
+    better_fetching = activity.fetching_per_slot(better.facts, rival) * max(1.0, more_tasks)
+    if activity.fetching_per_slot(facts, worker) - better_fetching <= enough:
+        return None
+    seconds = facts.workload_seconds(fmean(activity.fetch_times(facts, worker)))
+    return kinds.SlowDeliveries(worker, seconds, worker in facts.conditions.poll_intervals)
 
 
 def _joining(better: Result, worse: Result, enough: float) -> Finding | None:

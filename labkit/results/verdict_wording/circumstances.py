@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from labkit.base.words import MAX_NAMED, duration, listed, plural, some
+from labkit.base.words import MAX_NAMED, listed, plural, some
 from labkit.ledger.evidence import Evidence
 from labkit.results.one_run.run import warning
 from labkit.results.phrases import capitalized, factor_text, quoted, time_range
@@ -12,7 +12,7 @@ from labkit.results.ranking.measures import NOISE_SECONDS, TOTAL_TIME
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.verdict import Verdict
 from labkit.results.run_facts import notes
-from labkit.results.run_facts.fault_records import DISCONNECTION, OUTAGE, FaultRecord
+from labkit.results.run_facts.fault_records import DISCONNECTION, OUTAGE
 from labkit.results.verdict_wording import chance
 from labkit.results.verdict_wording.word_budget import Priority, Sentence
 
@@ -77,10 +77,6 @@ def sentences(verdict: Verdict) -> Iterator[Sentence]:
         yield from map(Sentence, _guessed_goal(verdict))
 
 
-def _timed(fault: FaultRecord, victims: Sequence[Result]) -> str:
-    return f"{fault.event} after {duration(fault.after * victims[0].facts.conditions.speed_up)}"
-
-
 def _faults(results: Sequence[Result]) -> Iterator[str]:
     """Yield which faults happened when, and in which runs."""
     by_place: dict[str, list[str]] = {}
@@ -91,7 +87,7 @@ def _faults(results: Sequence[Result]) -> Iterator[str]:
             place = "In both runs" if len(results) == 2 else "In every run"
         else:
             place = f"With {names(victims)}"
-        by_place.setdefault(place, []).append(_timed(fault, victims))
+        by_place.setdefault(place, []).append(fault.timed_event(victims[0].facts.conditions.speed_up))
     for place, faults in by_place.items():
         yield f"{place}, {some(faults, MAX_NAMED)}"
 

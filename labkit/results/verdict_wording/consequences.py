@@ -14,7 +14,7 @@ from labkit.results.verdict_wording import answer
 from labkit.results.verdict_wording.circumstances import about_text, label_caveats, names
 from labkit.results.verdict_wording.word_budget import Priority, Sentence
 
-MAX_CLAUSES = 2  # about different strategies in one sentence; the table has the rest
+MAX_CLAUSES = 3  # about different strategies in one sentence; the table has the rest
 
 
 def sentences(verdict: Verdict) -> Iterator[Sentence]:
@@ -31,8 +31,8 @@ def sentences(verdict: Verdict) -> Iterator[Sentence]:
     if verdict.focus == "order":
         yield from _harm(verdict, OUT_OF_ORDER, failure_causes.of_disorder)
     yield _worded(_cause(verdict))
-    yield Sentence(_price(verdict), Priority.PRICE)
-    yield Sentence(_cost(verdict), Priority.PRICE)
+    yield Sentence(_price(verdict))
+    yield Sentence(_cost(verdict))
     for result in verdict.results:
         priority = Priority.CAUSE if result is verdict.rival else Priority.CONTEXT
         yield _worded(scaling_causes.of_scaling(result), priority)
@@ -59,15 +59,16 @@ def _runners_up(verdict: Verdict) -> str:
 
 
 def _clauses(verdict: Verdict, results: Sequence[Result], clause_of: Callable[[Result], str]) -> str:
-    """Say something about the first and the last of these strategies, and about any others of which it's true."""
+    """Say what happened with the first of these strategies, with those in the headline, and with others that fit."""
+    in_headline = [*verdict.winners, *filter(None, [verdict.rival])]
     by_clause: dict[str, list[Result]] = {}
-    for result in results:
+    for result in [results[0], *sorted(results[1:], key=lambda result: not result.is_among(in_headline))]:
         by_clause.setdefault(clause_of(result), []).append(result)
     clauses = []
     for clause, group in by_clause.items():
         subject = names(group) if len(group) == 1 else f"{names(group)} each"
         clauses.append(f"{'Every strategy' if len(group) == len(verdict.results) > 1 else subject} {clause}")
-    return "; ".join(clauses if len(clauses) <= MAX_CLAUSES else [clauses[0], clauses[-1]])
+    return "; ".join(clauses[:MAX_CLAUSES])
 
 
 def _undone(verdict: Verdict) -> Iterator[Sentence]:
@@ -82,7 +83,7 @@ def _undone(verdict: Verdict) -> Iterator[Sentence]:
             yield Sentence("No task was lost", Priority.EVIDENCE)
         return
     worst_first = sorted(verdict.incomplete, key=UNDONE.value, reverse=True)
-    yield Sentence(_clauses(verdict, worst_first, _shortfall), gist="Some tasks were left undone")
+    yield Sentence(_clauses(verdict, worst_first, _shortfall))
     # That the lab itself ended a run is a warning, and not only a cause.
     loops = (attributed(result.name, task_failures.of_loop(result)) for result in worst_first)
     yield _worded(next(filter(None, loops), None), Priority.REQUIRED)
@@ -117,7 +118,7 @@ def _harm(verdict: Verdict, count: Count, cause_of: Callable[[Result], Finding |
         if count in verdict.measures and verdict.winners and not verdict.incomplete and not verdict.unseen:
             yield Sentence(f"No task was {what}", Priority.EVIDENCE)
         return
-    if count is not verdict.deciding or verdict.rival is None or len(verdict.results) > 2:
+    if count is not verdict.deciding or verdict.rival is None:
         text = _clauses(verdict, affected, lambda result: f"had {count.phrase(count.text(result))}")
         yield Sentence(text, gist=f"Some tasks were {what}")
     yield _worded(cause_of(affected[0]))

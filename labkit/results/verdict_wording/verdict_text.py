@@ -1,4 +1,4 @@
-"""Put a verdict into words: a headline, and as many of the findings behind it as fit in 80 words."""
+"""Put a verdict into words: a headline, and as many of the findings behind it as fit in 100 words."""
 
 from labkit.results.phrases import SIMULATED
 from labkit.results.ranking.verdict import Verdict
@@ -23,7 +23,7 @@ def title(verdict: Verdict) -> str:
 
 
 def text(verdict: Verdict) -> str:
-    """Return the whole verdict. It exceeds 80 words only if its answer and its warnings alone do."""
+    """Return the whole verdict. It exceeds 100 words only if its answer, its price and its warnings alone do."""
     return " ".join(_chosen(verdict))
 
 

@@ -4,19 +4,18 @@ from collections.abc import Sequence
 from enum import IntEnum
 from typing import NamedTuple
 
-MAX_WORDS = 80
-MAX_CHARACTERS = 600  # about eight lines of a terminal, which long names would otherwise exceed
+MAX_WORDS = 100
+MAX_CHARACTERS = 700  # about nine lines of a terminal, which long names would otherwise exceed
 
 
 class Priority(IntEnum):
     """How much a verdict needs a sentence. The most important kind comes first."""
 
-    REQUIRED = 0  # the answer, and any warning that it can't be trusted
+    REQUIRED = 0  # the answer, its price, and any warning that it can't be trusted
     NOTE = 1  # what the runner reported about a setting or a fault
     EVIDENCE = 2  # the numbers behind a headline that has none
-    PRICE = 3
-    CAUSE = 4
-    CONTEXT = 5
+    CAUSE = 3
+    CONTEXT = 4
 
 
 class Sentence(NamedTuple):

@@ -325,7 +325,7 @@ def test_what_happened_before_the_first_task_is_on_no_chart():
     run = Run("run", Ledger.from_events(events), Loads({}, [Sample(9.0 + at, (), 1, 0) for at in range(3)]))
     text = backlog(run).sentence
     assert "down" not in text and "Ben" not in text
-    assert comparison({"one": run, "other": run}).title == "It's a tie: both strategies took about 2.0 s"
+    assert comparison({"one": run, "other": run}).title == "It's a tie, with a total time of 2.0 s"
 
 
 def test_a_client_that_fails_again_and_again_gets_a_text_for_its_first_closures_only():

@@ -241,7 +241,7 @@ def test_any_verdict_is_consistent_and_readable():
         assert text.startswith(f"{comparison.headline}."), seed
         assert not re.search(r"\b1 (tasks|strategies)|nan|None|  |\.\.|\{|\[", text), (seed, text)
         assert not re.search(r";|\. ", comparison.headline), seed
-        assert len(text.split()) <= 80 and len(str(comparison).splitlines()) <= 30, seed
+        assert len(text.split()) <= 100 and len(str(comparison).splitlines()) <= 30, seed
         reversed_order = Comparison(comparison.results[::-1])
         assert reversed_order.winners == comparison.winners[::-1], seed
         outcomes.add(verdict.doubt.reason if verdict.doubt else reasons.index(True))
@@ -279,7 +279,7 @@ def test_a_verdict_can_be_given_for_any_eventful_run():
         comparison = Comparison(tuple(eventful_run(name, tasks, dice) for name in "abc"))
         assert not re.search(r"\b1 (tasks|strategies)|nan|None|  |\.\.|-\d", comparison.text), seed
         assert " ".join(str(comparison).split()).startswith(comparison.text)
-        assert len(comparison.text.split()) <= 80 and len(str(comparison).splitlines()) <= 30, seed
+        assert len(comparison.text.split()) <= 100 and len(str(comparison).splitlines()) <= 30, seed
 
 
 def test_a_tie_gives_its_lowest_and_its_highest_time():

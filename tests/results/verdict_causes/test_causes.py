@@ -499,3 +499,12 @@ def test_dispatch_is_not_blamed_if_the_two_runs_had_different_programs():
     worse = pinned("old", tasks, "ABAB", about={"command": "python v1.py"})
     assert cause(worse, pinned("same", tasks, "ABBA", about={"command": "python v1.py"})) is not None
     assert cause(worse, pinned("new", tasks, "ABBA", about={"command": "python v2.py"})) is None
+
+
+def test_a_slow_worker_is_not_blamed_if_latency_held_up_the_whole_team():
+    comparison = simulate(["prefetch=1", "prefetch=2"], [0.6] * 800, speeds=[1] * 15 + [0.25], latency=0.03)
+    worse, better = comparison
+    assert worse.tasks_per_worker["worker-16"] > better.tasks_per_worker["worker-16"]
+    finding = timing_causes.of_difference(TOTAL_TIME, better, worse).finding
+    assert isinstance(finding, kinds.SlowDeliveries)
+    assert finding.seconds == pytest.approx(0.06, abs=0.002)

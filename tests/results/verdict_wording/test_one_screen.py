@@ -1,4 +1,4 @@
-"""A verdict has at most 80 words and keeps its warnings, and a printed comparison takes at most 30 lines."""
+"""A verdict has at most 100 words and keeps its warnings, and a printed comparison takes at most 30 lines."""
 
 import random
 from dataclasses import replace
@@ -25,7 +25,7 @@ def with_long_names(comparison):
 def check_limits(comparison):
     printed = str(comparison)
     lines = printed.splitlines()
-    assert len(comparison.text.split()) <= 80, comparison.text
+    assert len(comparison.text.split()) <= 100, comparison.text
     assert len(lines) <= 30 and max(map(len, lines)) <= 80, printed
     assert " ".join(printed.split()).startswith(comparison.text)
     assert comparison.text == f"{comparison.headline}. {verdict_text.details(comparison.verdict)}".strip()
@@ -60,33 +60,45 @@ def test_a_sentence_is_kept_whole_or_left_out(size, fits):
     assert within_budget([cause, Sentence(words(50))]) == [f"{words(size)}."] * fits + [f"{words(50)}."]
 
 
-@pytest.mark.parametrize(("size", "fits"), [(297, True), (299, False)])
+@pytest.mark.parametrize(("size", "fits"), [(397, True), (399, False)])
 def test_long_words_count_against_the_room_on_the_screen(size, fits):
     assert len(within_budget([Sentence("a" * 300), Sentence("b" * size, Priority.CAUSE)])) == 1 + fits
 
 
 def test_sentences_are_chosen_by_priority_and_keep_their_order():
     sentences = [
-        Sentence(words(40, "cause"), Priority.CAUSE),
+        Sentence(words(50, "cause"), Priority.CAUSE),
         Sentence("Context", Priority.CONTEXT),
-        Sentence(words(41, "price"), Priority.PRICE),
+        Sentence(words(51, "evidence"), Priority.EVIDENCE),
         Sentence(""),
         Sentence("Context.", Priority.CONTEXT),
     ]
-    assert within_budget(sentences) == ["Context.", f"{words(41, 'price')}."]
+    assert within_budget(sentences) == ["Context.", f"{words(51, 'evidence')}."]
 
 
-@pytest.mark.parametrize(("size", "expected"), [(76, "The whole long sentence."), (77, "Its gist.")])
+@pytest.mark.parametrize(("size", "expected"), [(96, "The whole long sentence."), (97, "Its gist.")])
 def test_a_required_sentence_that_does_not_fit_gives_way_to_its_gist(size, expected):
     required = Sentence("The whole long sentence", gist="Its gist")
     assert within_budget([Sentence(words(size)), required])[1:] == [expected]
 
 
 def test_warnings_stay_even_if_they_exceed_the_limit():
-    caveat = f"{words(80)}."
+    caveat = f"{words(100)}."
     about = {"caveats": [caveat], "simulated": True, "random_workload": True, "speed_up": 2}
     text = took(2.0, 2.4, about=about).text
     assert all(part in text for part in (caveat, "Simulated", "may be chance", "2× speed", "Assumed goal"))
+
+
+def test_the_price_and_the_cost_stay_even_if_the_warnings_take_all_the_room():
+    tasks = workload(10, *[1] * 30)
+    about = {"focus": "finish", "caveats": [f"{words(100)}."]}
+    eager = simulated("short first", tasks, 2, prefer=lambda task: -task.cost, about=about)
+    comparison = Comparison(
+        (simulated("in order", tasks, 1, about=about), eager, simulated("c", tasks, 2, about=about))
+    )
+    measure, other, winner = comparison.verdict.price
+    assert (measure.heading, measure.value(winner), measure.value(other)) == ("Total time", 25, 20)
+    assert "25 s, versus 20 s" in comparison.text and "50 worker-seconds" in comparison.text
 
 
 @pytest.mark.parametrize(("count", "shown"), [(2, 2), (3, 2)])

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.quick
 
 SIX = workload(*[1.0] * 6)
 EIGHT = workload(*[1.0] * 8)
-LONG_CAVEAT = " ".join(["word"] * 80) + "."
+LONG_CAVEAT = " ".join(["word"] * 100) + "."
 RANDOM = {"random_workload": True}
 
 
@@ -380,13 +380,12 @@ def test_what_a_crowded_verdict_leaves_out_is_among_its_notes():
     ("kept", "dropped"),
     [
         (Priority.NOTE, Priority.EVIDENCE),
-        (Priority.EVIDENCE, Priority.PRICE),
-        (Priority.PRICE, Priority.CAUSE),
+        (Priority.EVIDENCE, Priority.CAUSE),
         (Priority.CAUSE, Priority.CONTEXT),
     ],
 )
 def test_the_last_room_goes_to_the_more_important_sentence(kept, dropped):
-    answer = Sentence(" ".join(["word"] * 79))
+    answer = Sentence(" ".join(["word"] * 99))
     assert within_budget([answer, Sentence("Dropped", dropped), Sentence("Kept", kept)])[1:] == ["Kept."]
 
 
