@@ -36,7 +36,7 @@ _HTML = """\
 def summary(verdict: Verdict, width: int = WIDTH, hint: str = FULL_TABLE_HINT) -> str:
     """Return the verdict, the rows that decide or differ, and a ``hint`` at how to get the full table.
 
-    At the default width, up to six strategies take at most 30 lines, unless the warnings alone need more room.
+    At the default width, up to six strategies take at most 30 lines, unless long names or warnings need more room.
     """
     paragraphs = _paragraphs(verdict, width)
     ending = textwrap.fill(hint, max(width, MIN_TEXT_WIDTH))

@@ -77,7 +77,7 @@ def _longer_run(better: Result, worse: Result, enough: float) -> Finding | None:
     ends = {attempt.worker: attempt.ended for attempt in sorted(facts.attempts, key=attrgetter("ended"))}
     first_to_stop = min((ends.get(name, 0.0) for name in activity.undisturbed_workers(facts)), default=0.0)
     # If the whole team ran late, it doesn't matter which worker happened to be last.
-    if last.ended - first_to_stop <= enough:
+    if len(facts.workers) > 1 and last.ended - first_to_stop <= enough:
         return _slow_deliveries(better, worse, _hardest_worker(facts), _hardest_worker(better.facts), enough)
     if cause := _slow_deliveries(
         better, worse, last.worker, activity.last_attempt(better.facts).worker, enough

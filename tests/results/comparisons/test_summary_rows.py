@@ -53,8 +53,8 @@ def pool(slots):
             simulated_runs.short_behind_long,
             [
                 "p95 time to finish, short tasks",
-                "Total time",
                 "Average time to finish, long tasks",
+                "Total time",
                 "Tasks per worker",
             ],
         ),

@@ -246,17 +246,19 @@ def test_the_price_is_what_grew_by_the_largest_factor():
     assert "for long tasks was 12 s, versus 6.0 s with “b”" in verdict_text.text(verdict)
 
 
-@pytest.mark.parametrize(("wait", "measure"), [(0.5, TOTAL_TIME), (5.0, LONGEST_WAIT)])
-def test_a_wait_that_grows_from_nothing_is_measured_against_the_average_task(wait, measure):
+@pytest.mark.parametrize(("end", "measure"), [(15, TOTAL_TIME), (10.1, LONGEST_WAIT)])
+def test_the_longest_wait_is_the_price_only_if_nothing_else_got_worse(end, measure):
     tasks = workload(*[{"cost": 1.0, "key": "account"}] * 2)
-    waiting = scripted("a", tasks, [(1, "Ada", 0, 0, 1), (2, "Ben", 0, wait, 15)], focus="order")
+    waiting = scripted("a", tasks, [(1, "Ada", 0, 0, 1), (2, "Ben", 0, 5, end)], focus="order")
     overtaken = scripted("b", tasks, [(1, "Ada", 0, 0, 10), (2, "Ben", 0, 0, 9)], focus="order")
     assert Verdict([waiting, overtaken]).price.measure is measure
 
 
-def test_a_run_with_more_undone_tasks_sets_the_price_only_if_there_is_no_other():
-    results = [ending("a", 6, 6), ending("b", 1, None)]
-    assert "1.00 s with “b”, which finished fewer tasks" in verdict_text.text(Verdict(results))
+def test_a_run_with_more_undone_tasks_sets_the_price_only_if_it_gave_them_up_and_there_is_no_other():
+    assert Verdict([ending("a", 6, 6), ending("b", 1, None)]).price is None
+    attempts = [(1, "Ada", 0, 0, 1), (2, "Ben", 0, 0, 1, [Kind.FAILED, Kind.DEAD_LETTERED])]
+    results = [ending("a", 6, 6), scripted("b", workload(1.0, 1.0), attempts)]
+    assert Verdict(results).price.other is results[1]
     assert Verdict([*results, ending("c", 9, 9)]).price is None
 
 

@@ -215,11 +215,15 @@ def test_faults_that_nobody_injected_are_found_in_the_record():
         tasks = workload({"cost": 3.0, "delay": 1.0})
         return scripted("a", tasks, [(1, "Ada", 2, 2, 5)], events, modes=modes, faults=list(faults)).facts
 
-    assert facts().faults == [("outage", "", 0), ("own crash", "Ben", 1.5), ("outage", "", 2)]
+    assert [fault[:3] for fault in facts().faults] == [
+        ("outage", "", 0),
+        ("own crash", "Ben", 1.5),
+        ("outage", "", 2),
+    ]
     assert facts().outages == [(-0.5, 0.25), (2, 2.5), (4, 5)]
     assert facts().workers == ["Ada", "Ben", "Stranger"]
     injected = facts(fault("restart broker", after=2), fault("kill", "Ben\n", 1.4)).faults
-    assert injected == [("kill", "Ben", 1.4), ("restart broker", "", 2)]
+    assert [fault[:3] for fault in injected] == [("kill", "Ben", 1.4), ("restart broker", "", 2)]
 
 
 @pytest.mark.parametrize(

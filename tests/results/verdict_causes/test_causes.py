@@ -101,7 +101,7 @@ def test_uneven_work(costs, workers, size, seconds, expected):
 @pytest.mark.parametrize(("own", "is_named"), [(17, True), (19, False)])
 def test_a_worker_counts_as_idle_from_a_tenth_of_the_time(own, is_named):
     tasks = workload(20.0, own)
-    found = cause(pinned("a", tasks, "AB"), pinned("b", tasks, "AB", speeds=[2, 2]))
+    found = cause(pinned("a", tasks, "AB"), pinned("b", tasks, "AB", speeds=[1.1, 1.1]))
     assert found == (kinds.UnevenWork("Ada", 20, idle("Ben", 0.15)) if is_named else None)
 
 

@@ -78,7 +78,7 @@ def test_a_win_on_order_comes_with_its_cause_and_its_price():
     in_order = simulated("b", ORDERED, 2, assign=lambda index, task: int(index == 2))
     text = findings(overtaking, in_order)
     assert text.startswith("“b” won with no tasks out of order, versus 1 with “a”. With “a”, ")
-    assert text.endswith(" With “b”, however, the longest wait was 1.0 s, versus 0.50 s with “a”.")
+    assert text.endswith(" With “b”, however, the average time to finish was 1.2 s, versus 1.0 s with “a”.")
 
 
 @pytest.mark.parametrize(

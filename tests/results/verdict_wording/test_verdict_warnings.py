@@ -1,5 +1,6 @@
 """What a verdict says about losses, duplicates and circumstances, and what it keeps when room is short."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -128,10 +129,10 @@ def test_unpublished_tasks_are_neither_lost_nor_stranded():
     assert "“x” finished only 6 of 8 tasks." in text(replace(team("x", 3), unpublished=2))
 
 
-def test_only_the_largest_and_the_smallest_loss_are_given_and_only_if_there_is_room():
-    results = [team(name, 3, lost=lost) for name, lost in zip("abc", (2, 1, 3), strict=True)]
-    assert "“c” lost 3 of 6 tasks; “b” lost 1 of 6 tasks." in text(*results)
-    assert essentials(*results).endswith("Some tasks were left undone. Times cover only the finished tasks.")
+def test_the_largest_loss_and_those_of_the_headline_s_strategies_are_always_given():
+    results = [team(name, 3, lost=lost) for name, lost in zip("abcd", (2, 3, 1, 4), strict=True)]
+    losses = re.findall(r"“(\w)” lost (\d)", essentials(*results))
+    assert losses == [("d", "4"), ("a", "2"), ("c", "1")]
 
 
 def test_a_command_that_acknowledges_early_is_not_said_to_have_finished_or_not():
