@@ -56,8 +56,8 @@ def words(count, word="word"):
 
 @pytest.mark.parametrize(("size", "fits"), [(50, True), (51, False)])
 def test_a_sentence_is_kept_whole_or_left_out(size, fits):
-    cause = Sentence(words(size), Priority.CAUSE)
-    assert within_budget([cause, Sentence(words(50))]) == [f"{words(size)}."] * fits + [f"{words(50)}."]
+    cause = Sentence(words(size, "cause"), Priority.CAUSE)
+    assert within_budget([cause, Sentence(words(50))]) == [f"{cause.text}."] * fits + [f"{words(50)}."]
 
 
 @pytest.mark.parametrize(("size", "fits"), [(397, True), (399, False)])
