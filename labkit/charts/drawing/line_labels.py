@@ -11,7 +11,7 @@ from matplotlib.text import Text
 from matplotlib.transforms import ScaledTranslation, Transform, blended_transform_factory
 
 from labkit.charts.drawing.chart import Panel
-from labkit.charts.drawing.colours import ALARM, GREY, INK, MIDDLE, STRATEGY_COLORS
+from labkit.charts.drawing.colours import ALARM, INK, MIDDLE, STRATEGY_COLORS
 from labkit.charts.drawing.strategy_lines import EXTRA_MARKERS, LineStyle
 from labkit.charts.drawing.text_metrics import fit, names_in, width_of
 
@@ -51,7 +51,6 @@ class LabelColumn:
         panel: The panel, to the right of which the labels go.
         labels: The label of each line.
         room: The height, in inches, up to which long names are wrapped instead of shortened.
-        heading: What the labels' values are.
 
     Attributes:
         width: The inches that the column takes.
@@ -63,7 +62,6 @@ class LabelColumn:
         panel: Panel,
         labels: Sequence[LineLabel],
         room: float,
-        heading: str = "",
     ) -> None:
         self._panel = panel
         self._labels = labels
@@ -86,8 +84,6 @@ class LabelColumn:
                 rows.append([self._write(label.warning, left, color=ALARM)])
             self._rows.append(rows)
         self.height = LINE_HEIGHT * sum(map(len, self._rows))
-        if heading:
-            self._write(heading, right, ha="right", va="bottom", color=GREY).set_y(1.0)
 
     def place(self) -> None:
         """Move each label as close to the end of its line as the others allow, and connect the two."""

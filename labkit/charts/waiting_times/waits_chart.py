@@ -1,10 +1,8 @@
-"""``waits``: show how long tasks waited or took to finish, with one line per strategy."""
+"""``waits``: show how long tasks waited or took to finish, with one row per strategy."""
 
 from collections.abc import Sequence
 from functools import partial
 from typing import overload
-
-from matplotlib.lines import Line2D
 
 from labkit.base import checks
 from labkit.charts.drawing.caller_axes import CallerAxes
@@ -17,28 +15,25 @@ from labkit.charts.drawing.comparison_frame import (
     framed,
     time_scale,
 )
-from labkit.charts.drawing.line_labels import (
-    LabelColumn,
-    LineLabel,
-)
-from labkit.charts.drawing.strategy_lines import run_styles
+from labkit.charts.drawing.strategy_lines import run_colors
 from labkit.charts.drawing.target import AnyAxes, Surface, Target, axes_in, render
+from labkit.charts.drawing.text_metrics import fit, names_in
 from labkit.charts.waiting_times import waits_text
 from labkit.charts.waiting_times.waits_panel import WaitsPanel
-from labkit.charts.waiting_times.waits_text import FINISH, START, Milestone, WaitLine
+from labkit.charts.waiting_times.waits_text import FINISH, START, Milestone, WaitRow
 from labkit.results.comparisons.comparison import Comparison
+from labkit.results.phrases import one_line
 from labkit.results.ranking.focus import Group
 from labkit.results.verdict_wording.circumstances import label_warning
 
-# All in inches, for one panel
-HEIGHT = 3.4
-SPLIT_HEIGHT = 2.1
-MIN_HEIGHT = 2.6
-MIN_COMPACT_HEIGHT = 1.15
-MAX_COLUMN = 4.3  # up to which a panel grows to show long names in full
+# All in inches
+NAME_WIDTH = 2.3
+ROW_HEIGHT = 0.56
+MIN_ROW_HEIGHT = 0.27
+MIN_TWO_LINE_HEIGHT = 0.47
 
-# The same for all panels together, full-size and compact
-MAX_LABELS = {False: 6.0, True: 2.9}
+HEADING_PAD = 24  # points, which leave room for the headings of the columns
+MAX_WRAPPED_ROWS = 12  # in all panels together
 
 
 @overload
@@ -69,18 +64,19 @@ def waits(
     title: str | None = None,
     figsize: Size | None = None,
 ) -> object:
-    """Draw how long tasks waited or took to finish, as one line per strategy with a dot at the 95th percentile (p95).
+    """Draw how long tasks waited or took to finish, as one row per strategy.
 
-    Each line runs from the shortest time to the longest, so lower is better. Tasks that never started or finished are
-    drawn above all others. If the comparison's focus is "class" or "key", each of its two groups of tasks gets a panel.
+    Each row runs from the shortest time to the longest, and gives the median, the 95th percentile (p95), the longest
+    time and the number of tasks that never started or finished. If the comparison's focus is "class" or "key", each of
+    its two groups of tasks gets a panel.
 
     Args:
         runs: A run, a comparison, or a list or dictionary of runs, whether real or simulated.
         to_finish: If True, plot the time from publishing to finishing, which includes the work and any retries. If the
-            comparison has a deadline, it is drawn as a line, and the labels give the share of tasks that were on time.
+            comparison has a deadline, it is drawn as a line, and each row gives the share of tasks that were on time.
         compact: If True, the chart has no title, and is 840 CSS pixels wide.
-        ax: The matplotlib axes to draw on, in your own style. On them, x is the percentile and y is in the workload's
-            own seconds. For two groups of tasks, pass two sets of axes, or one for only the group that decides.
+        ax: The matplotlib axes to draw on, in your own style. On them, x is in the workload's own seconds.
+            For two groups of tasks, pass two sets of axes, or one for only the group that decides.
         title: Your own title, or "" for none.
         figsize: The chart's width and height, in inches.
 
@@ -107,9 +103,9 @@ def _draw(comparison: Comparison, milestone: Milestone, target: Target) -> Surfa
     groups: Sequence[Group | None] = comparison.verdict.groups or [None]
     if target.axes:
         groups = groups[: len(target.axes)]
-    by_group = [[WaitLine(comparison.results[line], group, milestone) for line in known] for group in groups]
-    all_lines = [line for lines in by_group for line in lines]
-    deadline = comparison.deadline if milestone is FINISH else None
+    by_group = [[WaitRow(comparison.results[index], group, milestone) for index in known] for group in groups]
+    # The deadline is for the favored group, which comes first.
+    deadlines = [comparison.deadline if milestone is FINISH else None, None][: len(groups)]
     scale = time_scale(comparison)
     chart: Surface
     if target.axes:
@@ -117,69 +113,62 @@ def _draw(comparison: Comparison, milestone: Milestone, target: Target) -> Surfa
         chart.footnote(scale.note)
         chart.footnote(label_warning(comparison.results))
     else:
-        title = milestone.title if len(comparison) > 1 else all_lines[0].title()
-        sentence = " ".join(line.sentence(deadline) for line in all_lines)
+        title = milestone.title if len(comparison) > 1 else by_group[0][0].title()
+        pairs = zip(by_group, deadlines, strict=True)
+        sentence = " ".join(row.sentence(deadline) for rows, deadline in pairs for row in rows)
         chart = framed(comparison, title, sentence, FROM_WORKERS, target)
     chart.caveat(unknown, ALARM)
-    if deadline is None and any(line.never and line.summary.count for line in all_lines):
-        chart.footnote(f"* This number and its dot count only the tasks that {milestone.verb}.")
-    all_styles = run_styles(comparison.runs)
-    max_ticks = 4 if target.compact or target.format.figsize or len(groups) > 1 else 6
+    if any(row.never and row.summary.count for rows in by_group for row in rows):
+        share = "" if deadlines[0] is None else " “On time” counts all tasks."
+        chart.footnote(f"Dotted rows time only the tasks that {milestone.verb}.{share}")
+    colors = run_colors(comparison.runs)
+    names = _row_names(by_group[0], wraps=len(known) * len(groups) <= MAX_WRAPPED_ROWS)
+    is_batch = groups[0] is None and any(
+        measure.quantity == "total" for measure in comparison.verdict.measures
+    )
     plots = []
-    labels = []
     # Each panel has its own scale, because the other group's times would flatten those that decide.
-    for panel, lines, group in zip(chart.panels(len(groups)), by_group, groups, strict=True):
-        heading = waits_text.heading_of(group, milestone, target.compact or bool(target.axes))
-        panel.name_y(f"{heading} (s)" if target.axes else heading)
-        plot = WaitsPanel(panel, lines, scale.factor, deadline, is_callers=bool(target.axes))
-        labels.append(plot.draw([all_styles[line] for line in known], max_ticks))
-        plots.append(plot)
+    for panel, rows, deadline in zip(chart.panels(len(groups)), by_group, deadlines, strict=True):
+        plots.append(WaitsPanel(panel, rows, scale.factor, deadline, is_batch))
+        plots[-1].draw(names, [colors[index] for index in known])
     if isinstance(chart, CallerAxes):
-        return _finish_on_axes(chart, plots, labels, milestone)
-    return _finish(chart, plots, labels, milestone, bool(target.format.figsize))
+        return _finish_on_axes(chart, plots, milestone)
+    return _finish(chart, plots, milestone, is_wrapped=any("\n" in name for name in names))
 
 
-def _finish(
-    chart: Chart,
-    plots: Sequence[WaitsPanel],
-    labels: Sequence[list[LineLabel]],
-    milestone: Milestone,
-    is_sized: bool,
-) -> Chart:
-    """Label the lines and the percentiles of the lab's own chart, and lay it out."""
-    height = HEIGHT if len(plots) == 1 else SPLIT_HEIGHT
-    min_height = MIN_COMPACT_HEIGHT if chart.compact or is_sized else min(height, MIN_HEIGHT)
-    room = height if is_sized else min(MAX_LABELS[chart.compact] / len(plots), MAX_COLUMN)
-    columns = []
-    for plot, own in zip(plots, labels, strict=True):
-        heading = plot.statistic if plot.deadline is not None else f"{plot.statistic} (dot)"
-        columns.append(LabelColumn(plot.panel, own, room, heading))
-        plot.name_percentiles(width=0)
-        if chart.compact:
-            plot.panel.tick_params(labelbottom=plot is plots[-1])
-    if not chart.compact:
-        plots[-1].panel.foot(milestone.x_label)
-    needed = max(column.height for column in columns)
-    chart.arrange(len(plots) * max(height, needed), len(plots) * max(min_height, needed))
-    for plot, column in zip(plots, columns, strict=True):
-        plot.name_percentiles(plot.panel.inches[0])
-        plot.mark_cuts()
-        column.place()
+def _row_names(rows: Sequence[WaitRow], wraps: bool) -> list[str]:
+    """Return the strategies' names, on up to two lines each if ``wraps`` is True and they fit, or else shortened."""
+    names = [one_line(row.result.name) for row in rows]
+    if not wraps:
+        return names_in(names, NAME_WIDTH)
+    names = names_in(names, 1.8 * NAME_WIDTH)
+    wrapped = [fit(name, NAME_WIDTH) for name in names]
+    pairs = zip(wrapped, names, names_in(names, NAME_WIDTH), strict=True)
+    return [
+        "\n".join(lines) if len(lines) <= 2 and " ".join(lines) == name else short
+        for lines, name, short in pairs
+    ]
+
+
+def _finish(chart: Chart, plots: Sequence[WaitsPanel], milestone: Milestone, is_wrapped: bool) -> Chart:
+    """Add the headings and the numbers to the lab's own chart, and lay it out."""
+    for plot in plots:
+        heading = waits_text.heading_of(plot.rows[0].group, milestone, chart.compact)
+        plot.panel.head(heading + " (log scale)" * plot.is_logarithmic, pad=HEADING_PAD, weight="normal")
+        plot.write_table()
+    rows = [row for plot in plots for row in plot.rows]
+    min_height = MIN_TWO_LINE_HEIGHT if is_wrapped or any(row.warning for row in rows) else MIN_ROW_HEIGHT
+    chart.arrange(ROW_HEIGHT * len(rows), min_height * len(rows))
+    for plot in plots:
+        plot.finish_table()
     return chart
 
 
-def _finish_on_axes(
-    chart: CallerAxes, plots: Sequence[WaitsPanel], labels: Sequence[list[LineLabel]], milestone: Milestone
-) -> CallerAxes:
-    """Explain the lines in a legend, because the room beside the caller's axes is the caller's."""
-    handles = []
-    for own in zip(*labels, strict=True):
-        values = [f"{plot.statistic} {label.value}" for plot, label in zip(plots, own, strict=True)]
-        remarks = [" and ".join(values), *(label.warning for label in own)]
-        text = f"{own[0].name} ({', '.join(dict.fromkeys(filter(None, remarks)))})"
-        handles.append(Line2D([], [], **own[0].style, label=text))
-    chart.key(handles)
+def _finish_on_axes(chart: CallerAxes, plots: Sequence[WaitsPanel], milestone: Milestone) -> CallerAxes:
+    """Explain the marks in a legend, and keep the numbers inside the caller's axes."""
+    chart.require_own_rows(are_alike=True)
+    chart.key({handle.get_label(): handle for plot in plots for handle in plot.key()}.values())
     for plot in plots:
-        plot.name_percentiles(plot.panel.inches[0])
-        plot.panel.name_x(milestone.x_label)
+        plot.panel.name_x(f"{waits_text.heading_of(plot.rows[0].group, milestone, is_short=True)} (s)")
+        plot.write_inside()
     return chart.arrange()

@@ -24,8 +24,7 @@ class Milestone(NamedTuple):
     time: str
     times: str
     title: str
-    x_label: str
-    y_label: str
+    heading: str
 
 
 START = Milestone(
@@ -34,8 +33,7 @@ START = Milestone(
     time="wait",
     times="waits",
     title="How long tasks waited to start",
-    x_label="Tasks, from the shortest wait to the longest",
-    y_label="Wait from publishing to start",
+    heading="Wait from publishing to start",
 )
 FINISH = Milestone(
     noun="finish",
@@ -43,12 +41,11 @@ FINISH = Milestone(
     time="time to finish",
     times="times to finish",
     title="How long tasks took to finish",
-    x_label="Tasks, from the quickest to the slowest",
-    y_label="Time from publishing to finishing",
+    heading="Time from publishing to finishing",
 )
 
 
-class WaitLine:
+class WaitRow:
     """One strategy's times from publishing to a milestone, for a group of tasks or for all of them.
 
     Attributes:
@@ -76,15 +73,19 @@ class WaitLine:
 
     @property
     def warning(self) -> str:
-        """What the line's label has to say about tasks that weren't done, or ""."""
+        """What the row's label has to say about tasks that weren't done, or ""."""
         if self.never:
             return f"{self.never:,} {self._never_text}"
         if self.result.complete or self.milestone is FINISH:
             return ""
         return missing_label(self.result)
 
+    def statistic(self, name: str) -> float:
+        """Return the "median", "p95", "average" or "longest" time, in real seconds."""
+        return float(getattr(self.summary, "mean" if name == "average" else name))
+
     def on_time(self, deadline: float) -> str:
-        """Return the share of all the line's tasks that met the deadline, exactly as the verdict writes it."""
+        """Return the share of all the row's tasks that met the deadline, exactly as the verdict writes it."""
         return late_share(deadline, self.group).text(self.result)
 
     def title(self) -> str:
@@ -102,7 +103,7 @@ class WaitLine:
         )
 
     def sentence(self, deadline: float | None) -> str:
-        """Return the line's numbers in words."""
+        """Return the row's numbers in words."""
         time_text = self.result.facts.time_text
         summary = self.summary
         whose = f" for {self.group.name}" if self.group else ""
@@ -143,7 +144,7 @@ def knows_times(result: Result, milestone: Milestone) -> bool:
 
 
 def unknown_note(comparison: Comparison, milestone: Milestone) -> str:
-    """Return which runs have no line, and why, or "" if all have one."""
+    """Return which runs have no row, and why, or "" if all have one."""
     unknown = [result for result in comparison if not knows_times(result, milestone)]
     if not unknown:
         return ""
@@ -160,9 +161,9 @@ def tasks_of(group: Group | None) -> str:
 
 
 def heading_of(group: Group | None, milestone: Milestone, is_short: bool) -> str:
-    """Return what a panel's vertical axis shows."""
+    """Return what a panel's time axis shows."""
     if group is None:
-        return milestone.y_label
+        return milestone.heading
     heading = f"{capitalized(milestone.time)} for {group.name}"
     if is_short or group.label_of is not key_of:
         return heading
