@@ -29,11 +29,11 @@ from labkit.results.verdict_wording.circumstances import label_warning
 # All in inches
 NAME_WIDTH = 2.3
 ROW_HEIGHT = 0.56
-MIN_ROW_HEIGHT = 0.27
+MIN_ROW_HEIGHT = 0.26
 MIN_TWO_LINE_HEIGHT = 0.47
 
 HEADING_PAD = 24  # points, which leave room for the headings of the columns
-MAX_WRAPPED_ROWS = 12  # in all panels together
+MAX_WRAPPED_ROWS = {False: 12, True: 6}  # in all panels together, full-size and compact
 
 
 @overload
@@ -120,20 +120,28 @@ def _draw(comparison: Comparison, milestone: Milestone, target: Target) -> Surfa
     chart.caveat(unknown, ALARM)
     if any(row.never and row.summary.count for rows in by_group for row in rows):
         share = "" if deadlines[0] is None else " “On time” counts all tasks."
-        chart.footnote(f"Dotted rows time only the tasks that {milestone.verb}.{share}")
+        chart.footnote(f"Dotted rows cover only the tasks that {milestone.verb}.{share}")
     colors = run_colors(comparison.runs)
-    names = _row_names(by_group[0], wraps=len(known) * len(groups) <= MAX_WRAPPED_ROWS)
+    names = _row_names(by_group[0], wraps=len(known) * len(groups) <= MAX_WRAPPED_ROWS[target.compact])
     is_batch = groups[0] is None and any(
         measure.quantity == "total" for measure in comparison.verdict.measures
     )
-    plots = []
+    heights = [_min_heights(rows, names) for rows in by_group]
     # Each panel has its own scale, because the other group's times would flatten those that decide.
-    for panel, rows, deadline in zip(chart.panels(len(groups)), by_group, deadlines, strict=True):
+    panels = chart.panels(len(groups), height_ratios=[sum(own) for own in heights])
+    plots = []
+    for panel, rows, deadline, own in zip(panels, by_group, deadlines, heights, strict=True):
         plots.append(WaitsPanel(panel, rows, scale.factor, deadline, is_batch))
-        plots[-1].draw(names, [colors[index] for index in known])
+        plots[-1].draw(names, [colors[index] for index in known], [1.0] * len(own) if target.axes else own)
     if isinstance(chart, CallerAxes):
         return _finish_on_axes(chart, plots, milestone)
-    return _finish(chart, plots, milestone, is_wrapped=any("\n" in name for name in names))
+    return _finish(chart, plots, milestone, min_height=sum(map(sum, heights)))
+
+
+def _min_heights(rows: Sequence[WaitRow], names: Sequence[str]) -> list[float]:
+    """Return the inches that each row needs. A warning or a wrapped name takes a second line."""
+    pairs = zip(rows, names, strict=True)
+    return [MIN_TWO_LINE_HEIGHT if row.warning or "\n" in name else MIN_ROW_HEIGHT for row, name in pairs]
 
 
 def _row_names(rows: Sequence[WaitRow], wraps: bool) -> list[str]:
@@ -150,15 +158,13 @@ def _row_names(rows: Sequence[WaitRow], wraps: bool) -> list[str]:
     ]
 
 
-def _finish(chart: Chart, plots: Sequence[WaitsPanel], milestone: Milestone, is_wrapped: bool) -> Chart:
+def _finish(chart: Chart, plots: Sequence[WaitsPanel], milestone: Milestone, min_height: float) -> Chart:
     """Add the headings and the numbers to the lab's own chart, and lay it out."""
     for plot in plots:
         heading = waits_text.heading_of(plot.rows[0].group, milestone, chart.compact)
         plot.panel.head(heading + " (log scale)" * plot.is_logarithmic, pad=HEADING_PAD, weight="normal")
         plot.write_table()
-    rows = [row for plot in plots for row in plot.rows]
-    min_height = MIN_TWO_LINE_HEIGHT if is_wrapped or any(row.warning for row in rows) else MIN_ROW_HEIGHT
-    chart.arrange(ROW_HEIGHT * len(rows), min_height * len(rows))
+    chart.arrange(ROW_HEIGHT * sum(len(plot.rows) for plot in plots), min_height)
     for plot in plots:
         plot.finish_table()
     return chart

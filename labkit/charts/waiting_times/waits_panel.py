@@ -68,17 +68,19 @@ class WaitsPanel:
         self._limit = max(deadline or 0.0, *(factor * row.summary.longest for row in rows)) or 1.0
         self.is_logarithmic = any(p95s) and self._limit > OUTLIER_FACTOR * max(self._typical, deadline or 0.0)
 
-    def draw(self, names: Sequence[str], colors: Sequence[str]) -> None:
-        """Draw the rows and the deadline."""
+    def draw(self, names: Sequence[str], colors: Sequence[str], heights: Sequence[float]) -> None:
+        """Draw the deadline and the rows, whose ``heights`` are relative to each other."""
         panel = self.panel
+        self._edges = np.cumsum([0, *heights]) / np.mean(heights) - 0.5
+        self._places = ((self._edges[:-1] + self._edges[1:]) / 2).tolist()
         panel.set_ylim(len(names) - 0.5, -0.5)
-        panel.name_rows(range(len(names)), names, linespacing=1.0)
+        panel.name_rows(self._places, names, linespacing=1.0)
         if panel.get_xscale() == "log":
             panel.set_xlim(self._typical / 100, MARGIN * self._limit)
         else:
             panel.set_xlim(0, MARGIN * self._limit)
-        for place, (row, color) in enumerate(zip(self.rows, colors, strict=True)):
-            span = self.factor * row.seconds[[0, -1]] if row.summary.count else []
+        for place, row, color in zip(self._places, self.rows, colors, strict=True):
+            span = self.factor * np.append(row.seconds[:1], row.seconds[-1:])
             label = one_line(row.result.name)
             dashes = ":" if row.never else "-"
             panel.plot(span, [place] * len(span), color=color, linestyle=dashes, linewidth=3, label=label)
@@ -104,9 +106,9 @@ class WaitsPanel:
             right += COLUMN_GAP + max(width_of(text, bold=is_bold) for text in [heading, *values])
             style: dict[str, Any] = {"ha": "right", "weight": "bold" if is_bold else "normal"}
             panel.write(edge, -0.5, heading, right, 0.02, va="bottom", **style)
-            for place, (row, value) in enumerate(zip(self.rows, values, strict=True)):
+            for place, row, value in zip(self._places, self.rows, values, strict=True):
                 panel.write(edge, place, value, right, HALF_LINE * bool(row.warning), **style)
-        for place, row in enumerate(self.rows):
+        for place, row in zip(self._places, self.rows, strict=True):
             if row.warning:
                 panel.write(edge, place, row.warning, right, -HALF_LINE, ha="right", color=ALARM)
         panel.set_xticks([0], ["0"])  # reserves the height of the ticks
@@ -126,13 +128,13 @@ class WaitsPanel:
             shift = min(max(0.0, half - share * width), (1 - share) * width - half)
             panel.write(self.deadline, -0.5, self._deadline_text, shift, 0.02, ha="center", va="bottom")
         right = (panel.figure.bbox.x1 - panel.bbox.x0) / panel.bbox.width - LABEL_GAP / width
-        for place in range(1, len(self.rows)):
-            panel.axhline(place - 0.5, 0, right, color=FAINT, linewidth=1, clip_on=False, in_layout=False)
+        for edge in self._edges[1:-1]:
+            panel.axhline(edge, 0, right, color=FAINT, linewidth=1, clip_on=False, in_layout=False)
 
     def write_inside(self) -> None:
         """Write each row's main number above its line, because the room beside the caller's axes is the caller's."""
         left = self.panel.get_xlim()[0]
-        for place, row in enumerate(self.rows):
+        for place, row in zip(self._places, self.rows, strict=True):
             text = f"{self.emphasis}: {self._text(row, self.emphasis)}"
             text += f" ({row.warning})" if row.warning else ""
             self.panel.write(left, place, text, LABEL_GAP / 2, 0.09, va="bottom", fontsize=11)

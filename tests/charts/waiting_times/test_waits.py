@@ -69,7 +69,7 @@ def test_tasks_that_never_started_are_counted_in_their_rows():
     comparison = simulated_runs.crash()
     (panel,) = charts.waits(comparison).axes
     rows = {text.get_text(): text.get_position()[1] for text in panel.texts}
-    assert [comparison[rows[f"{count} never started"]].missing for count in (10, 5)] == [10, 5]
+    assert [comparison[round(rows[f"{count} never started"])].missing for count in (10, 5)] == [10, 5]
 
 
 def test_a_run_in_which_nothing_started_is_drawn():
