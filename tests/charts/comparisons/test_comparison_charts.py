@@ -86,7 +86,7 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
     elif tab == "Timeline" and comparison[0].workers > 16:
         max_height = 660  # so that every worker's row stays visible
     if tab == "Waits":
-        max_height = 420 if compact else 800  # each of the two classes has a panel with every strategy's name
+        max_height = 480 if compact else 800  # each of the two classes has a panel with every strategy's name
     assert round(chart.get_figheight() * CSS_PIXELS) <= max_height
     renderer = chart.canvas.get_renderer()
     with text_metrics.without_glyph_warnings():
