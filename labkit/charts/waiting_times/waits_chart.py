@@ -131,7 +131,7 @@ def _draw(comparison: Comparison, milestone: Milestone, target: Target) -> Surfa
     panels = chart.panels(len(groups), height_ratios=[sum(own) for own in heights])
     plots = []
     for panel, rows, deadline, own in zip(panels, by_group, deadlines, heights, strict=True):
-        plots.append(WaitsPanel(panel, rows, scale.factor, deadline, is_batch))
+        plots.append(WaitsPanel(panel, rows, scale.factor, deadline, is_batch, may_cut=not target.axes))
         plots[-1].draw(names, [colors[index] for index in known], [1.0] * len(own) if target.axes else own)
     if isinstance(chart, CallerAxes):
         return _finish_on_axes(chart, plots, milestone)
@@ -162,7 +162,7 @@ def _finish(chart: Chart, plots: Sequence[WaitsPanel], milestone: Milestone, min
     """Add the headings and the numbers to the lab's own chart, and lay it out."""
     for plot in plots:
         heading = waits_text.heading_of(plot.rows[0].group, milestone, chart.compact)
-        plot.panel.head(heading + " (log scale)" * plot.is_logarithmic, pad=HEADING_PAD, weight="normal")
+        plot.panel.head(heading, pad=HEADING_PAD, weight="normal")
         plot.write_table()
     chart.arrange(ROW_HEIGHT * sum(len(plot.rows) for plot in plots), min_height)
     for plot in plots:

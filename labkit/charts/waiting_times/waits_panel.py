@@ -1,16 +1,16 @@
 """Draw one panel of ``waits``: a row for each strategy, with the range of its times and the numbers that it marks."""
 
-import math
 from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
 from matplotlib.lines import Line2D
-from matplotlib.ticker import MaxNLocator, NullLocator
+from matplotlib.ticker import MaxNLocator
 
 from labkit.base.words import duration
 from labkit.charts.drawing.chart import LABEL_GAP, Panel
 from labkit.charts.drawing.colours import ALARM, FAINT, GREY, INK, PAPER
+from labkit.charts.drawing.cut_axis import axis_limit, mark_cut
 from labkit.charts.drawing.text_metrics import width_of
 from labkit.charts.drawing.time_scale import DAY, UNITS, TimeUnit
 from labkit.charts.waiting_times.waits_text import FINISH, WaitRow
@@ -26,7 +26,6 @@ MARKS: dict[str, dict[str, Any]] = {
     "longest": {"marker": "|", "markersize": 17, "markeredgewidth": 2.5},
 }
 SYMBOLS = {"median": "○ ", "p95": "◆ ", "average": "◆ ", "longest": "❙ ", ON_TIME: ""}
-OUTLIER_FACTOR = 12  # a time this many times the typical p95 makes the axis logarithmic
 MARGIN = 1.05
 MILLISECONDS = TimeUnit("ms", 1, 0, (1, 2, 5, 10))
 
@@ -45,15 +44,21 @@ class WaitsPanel:
         factor: The workload's seconds per real second.
         deadline: The deadline of these tasks in the workload's own seconds, or None.
         is_batch: If True, the total time counts in the verdict, so the last task matters most.
+        may_cut: If True, the axis ends before an outlier that would flatten the other rows.
 
     Attributes:
         marks: The statistics that each row marks.
         emphasis: The statistic that is closest to the comparison's goal.
-        is_logarithmic: True if an outlier would flatten the other rows on a linear axis.
     """
 
     def __init__(
-        self, panel: Panel, rows: Sequence[WaitRow], factor: float, deadline: float | None, is_batch: bool
+        self,
+        panel: Panel,
+        rows: Sequence[WaitRow],
+        factor: float,
+        deadline: float | None,
+        is_batch: bool,
+        may_cut: bool,
     ) -> None:
         self.panel = panel
         self.rows = rows
@@ -63,10 +68,9 @@ class WaitsPanel:
         middle = "average" if has_few else "p95"
         self.marks = ["median", middle, "longest"]
         self.emphasis = ON_TIME if deadline is not None else "longest" if is_batch else middle
-        p95s = [factor * row.summary.p95 for row in rows if row.summary.count] or [0.0]
-        self._typical = max(float(np.median(p95s)), factor * NOISE_SECONDS)
-        self._limit = max(deadline or 0.0, *(factor * row.summary.longest for row in rows)) or 1.0
-        self.is_logarithmic = any(p95s) and self._limit > OUTLIER_FACTOR * max(self._typical, deadline or 0.0)
+        ends = [factor * row.summary.longest for row in rows]
+        limit = axis_limit(ends, floor=max(deadline or 0.0, factor * NOISE_SECONDS)) if may_cut else max(ends)
+        self._limit = max(limit, deadline or 0.0) or 1.0
 
     def draw(self, names: Sequence[str], colors: Sequence[str], heights: Sequence[float]) -> None:
         """Draw the deadline and the rows, whose ``heights`` are relative to each other."""
@@ -76,27 +80,26 @@ class WaitsPanel:
         panel.set_ylim(len(names) - 0.5, -0.5)
         panel.name_rows(self._places, names, linespacing=1.0)
         if panel.get_xscale() == "log":
-            panel.set_xlim(self._typical / 100, MARGIN * self._limit)
+            panel.set_xlim(self._limit / 1000, MARGIN * self._limit)
         else:
             panel.set_xlim(0, MARGIN * self._limit)
         for place, row, color in zip(self._places, self.rows, colors, strict=True):
-            span = self.factor * np.append(row.seconds[:1], row.seconds[-1:])
+            span = np.minimum(self.factor * np.append(row.seconds[:1], row.seconds[-1:]), self._limit)
             label = one_line(row.result.name)
             dashes = ":" if row.never else "-"
             panel.plot(span, [place] * len(span), color=color, linestyle=dashes, linewidth=3, label=label)
             for mark in self.marks if row.summary.count else ():
                 seconds = self.factor * row.statistic(mark)
-                panel.plot(seconds, place, color=color, clip_on=False, zorder=3, **MARKS[mark])
+                if seconds <= self._limit:
+                    panel.plot(seconds, place, color=color, clip_on=False, zorder=3, **MARKS[mark])
+            if self.factor * row.summary.longest > self._limit:
+                mark_cut(panel, self._limit, place, color=color)
         if self.deadline is not None:
             panel.axvline(self.deadline, color=INK, linestyle="--", linewidth=1.4, zorder=1.5)
 
     def write_table(self) -> None:
         """Write each row's numbers to the right of the panel, under headings that explain the marks."""
         panel = self.panel
-        if self.is_logarithmic:
-            panel.set_xscale("symlog", linthresh=self._first_decade, linscale=0.5)
-            panel.set_xlim(0, 1.2 * self._limit)
-            panel.xaxis.set_minor_locator(NullLocator())
         edge = panel.get_xlim()[1]
         right = 0.0
         for column in self.marks + [ON_TIME] * (self.deadline is not None):
@@ -118,7 +121,7 @@ class WaitsPanel:
         panel = self.panel
         width = panel.inches[0]
         max_ticks = max(3, min(6, int(width / TICK_ROOM)))
-        ticks = self._decades(max_ticks) if self.is_logarithmic else _round_ticks(self._limit, max_ticks)
+        ticks = _round_ticks(self._limit, max_ticks)
         ticks = {tick: text for tick, text in ticks.items() if tick <= panel.get_xlim()[1]}
         panel.set_xticks(list(ticks), ticks.values())
         panel.grid(axis="x", color=FAINT)
@@ -150,16 +153,6 @@ class WaitsPanel:
     @property
     def _deadline_text(self) -> str:
         return f"deadline: {_round_duration(self.deadline or 0.0)}"
-
-    @property
-    def _first_decade(self) -> float:
-        return float(10.0 ** math.floor(math.log10(self._typical / 3)))
-
-    def _decades(self, max_ticks: int) -> dict[float, str]:
-        count = math.floor(math.log10(self._limit / self._first_decade)) + 1
-        step = math.ceil(count / max_ticks)
-        ticks = [self._first_decade * 10**power for power in range(step - 1, count, step)]
-        return {0.0: "0"} | {tick: f"{tick:,g} s" for tick in ticks}
 
     def _text(self, row: WaitRow, column: str) -> str:
         if self.deadline is not None and column == ON_TIME:

@@ -181,3 +181,13 @@ def test_a_distant_deadline_stays_in_view_in_the_time_of_the_workload():
     (panel,) = charts.waits(Comparison((result,)).with_goal(deadline=600), to_finish=True).axes
     assert lines(panel)["a"].get_xdata().max() == pytest.approx(60)
     assert panel.get_xlim()[1] > 600
+
+
+def test_an_outlier_is_cut_and_keeps_its_numbers():
+    strategies = ["prefetch,workers=10", "prefetch,workers=8", "prefetch,workers=1"]
+    comparison = simulate(strategies, [1] * 40, seconds_per_dot=1, overhead=0)
+    (panel,) = charts.waits(comparison, to_finish=True).axes
+    assert 5 < panel.get_xlim()[1] < 10
+    assert marks(panel) == [4, 5]
+    assert len(marks(panel, ">")) == 1
+    assert bold_numbers(panel) == ["4.0 s", "5.0 s", "40 s"]
