@@ -103,9 +103,9 @@ def test_with_the_defaults_one_worker_sits_on_tasks_while_the_other_is_idle(lab,
     comparison = lab.compare(scenario="pool", speed_up=speed_up)
     assert prefetch_counts == [POOL.strategies[0].prefetch] * 2
     for attempts in (celery, lab_attempts(comparison[0])):
-        assert receivers(attempts) == WORKERS * 8
-        # It holds six until its first long task is done, and at least four for as long again.
-        assert 4 <= max(waiting for _, waiting in held_beside_an_idle_worker(attempts)) <= 6
+        assert receivers(attempts) == WORKERS * 10
+        # It holds eight until its first long task is done, and at least six for as long again.
+        assert 6 <= max(waiting for _, waiting in held_beside_an_idle_worker(attempts)) <= 8
     slowest_first = sorted(comparison, key=lambda result: result.makespan, reverse=True)
     assert slowest_first[0] is comparison[0]
     assert slowest_first[-1] is comparison[2]

@@ -26,6 +26,7 @@ from labkit.results.phrases import one_line, quoted
 MAX_MARKERS = 12  # on one line
 BAND_OPACITY = 0.18
 ALL_BANDS_OPACITY = 0.54  # so that many overlapping bands don't hide the lines
+MIN_BAND_OPACITY = 0.12  # the reduced palette of a PNG image turns a paler band white
 HEIGHT = 3.6  # inches of the panel
 MIN_HEIGHT = 2.7
 MIN_SIZED_HEIGHT = 2.0  # in a figure of a given size
@@ -184,7 +185,7 @@ def _draw_bars(panel: Panel, study: Curves, numbers: Samples, top: float) -> Non
 def _draw_lines(panel: Panel, study: Curves, styles: Sequence[LineStyle], numbers: Samples) -> None:
     values = study.axis.values
     marker_step = math.ceil(len(values) / MAX_MARKERS)
-    opacity = min(BAND_OPACITY, ALL_BANDS_OPACITY / len(numbers))
+    opacity = max(MIN_BAND_OPACITY, min(BAND_OPACITY, ALL_BANDS_OPACITY / len(numbers)))
     for strategy, line in enumerate(numbers):
         means, lows, highs = line.T
         colour = styles[strategy]["color"]
