@@ -11,7 +11,7 @@ from labkit.charts.drawing.look import Look
 from labkit.charts.drawing.text_metrics import names_in, width_of
 from labkit.charts.timelines.team_marks import RUNNING, STARTING
 from labkit.charts.worker_loads.loads_content import NAME_WIDTH, Content
-from labkit.charts.worker_loads.loads_marks import BRIEF, NO_DATA, READY, REALLY_HELD, RUN_ENDED
+from labkit.charts.worker_loads.loads_marks import BRIEF, NO_DATA, READY, REALLY_HELD, RUN_ENDED, TASKS_FAIL
 from labkit.charts.worker_loads.loads_panel import INTERRUPTED, OWN, TEXT_GAP, UNACKED, LoadPanel
 from labkit.charts.worker_loads.loads_scale import MIN_ROW, RowNeed, common_scale, readable_height
 from labkit.charts.worker_loads.loads_text import row_totals
@@ -44,6 +44,7 @@ class Areas:
 
     unit = "messages"
     scale_name = ""
+    explains_unseen = False
 
     def __init__(self, content: Content, look: Look, *, compact: bool = False) -> None:
         self._content = content
@@ -54,8 +55,8 @@ class Areas:
         self._needs = [
             RowNeed(top, name.count("\n") + 1) for top, name in zip(tops, self._names, strict=True)
         ]
+        self.scale: list[Style] = []
         self.legend = _styles(content)
-        self.numbers: dict[str, list[str]] = {}
         self.min_height = look.line * sum(max(MIN_ROW, need.name_lines) for need in self._needs)
         self.ample_height = 0.0 if compact else readable_height(self._needs, look.line)
         if content.teams:
@@ -104,7 +105,7 @@ def _tops(content: Content) -> list[int]:
     """Return the highest number that each row has in any run."""
     queues = [max(row.total.peak for row in rows) for rows in zip(*content.queue_rows, strict=True)]
     workers = [
-        max(max(run.row(name).total.peak, run.held_peak(name)) for run in content.runs)
+        max(max(run.row(name).total.peak, run.held_peak(name) if run.outlined else 0) for run in content.runs)
         for name in content.workers
     ]
     return queues + workers
@@ -114,7 +115,7 @@ def _styles(content: Content) -> list[Style]:
     """Return the styles that the legend has to explain."""
     indexed_rows = [(index, row) for index in range(len(content.runs)) for row in content.rows(index)]
     rows = [row for _, row in indexed_rows]
-    has_outlines = any(run.really_held for run in content.runs)
+    has_outlines = any(run.outlined for run in content.runs)
     unacked = replace(UNACKED, label="unacknowledged (API)") if has_outlines else UNACKED
     is_used = {
         unacked: any(row.held for row in rows),
@@ -126,6 +127,7 @@ def _styles(content: Content) -> list[Style]:
         RUNNING: bool(content.teams),
         STARTING: any(team.sizes != team.connected for team in content.teams),
         INTERRUPTED: any(team.interruptions for team in content.teams),
+        TASKS_FAIL: any(map(content.failing, range(len(content.runs)))),
         RUN_ENDED: any(content.ends),
     }
     return [style for style in is_used if is_used[style]]

@@ -74,8 +74,9 @@ def loads(
     seconds. Periods without data are hatched.
 
     A small team's loads are areas. With more workers or runs, or a queue that would flatten the areas, the chart is a
-    heat map with one color scale. If a worker used automatic acknowledgement and the lab saw its work, an outline shows
-    what it really held.
+    heat map with one color scale. In a chart of several runs, a worker that received a task between two reports has a
+    load of at least 1, even if both reports found it empty. RabbitMQ sees no load with automatic acknowledgement, so in
+    a chart of one run, an outline shows what such a worker really held, if the lab saw its work.
 
     If a run had a scaler, the chart also shows when each worker was running, and which tasks were interrupted. That
     comes from the lab's own record, as do the outlines, the crashes and the end of each run. A run that lasted far
@@ -111,7 +112,8 @@ def loads(
     """
     if style is not None:
         checks.one_of("style", style, FORMS)
-    given = [RunLoads(run) for run in inputs_of(runs)]
+    inputs = inputs_of(runs)
+    given = [RunLoads(run, is_compared=len(inputs) > 1) for run in inputs]
     draw = partial(_draw, runs, given, style)
     return render(draw, runs=len(given), compact=compact, ax=ax, title=title, figsize=figsize)
 

@@ -1,4 +1,4 @@
-"""Decide what a load chart shows, whatever its form and size: rows, time axis, numbers per run, and caption."""
+"""Decide what a load chart shows, whatever its form and size: rows, time axis, and caption."""
 
 from collections.abc import Sequence
 from typing import Protocol
@@ -11,8 +11,7 @@ from labkit.charts.drawing.chart import Style
 from labkit.charts.drawing.chart_input import worker_names
 from labkit.charts.drawing.cut_axis import axis_limit
 from labkit.charts.drawing.time_scale import TimeScale
-from labkit.charts.worker_loads import loads_peaks
-from labkit.charts.worker_loads.loads_findings import MIN_RUN, peak_load
+from labkit.charts.worker_loads.loads_findings import MIN_RUN
 from labkit.charts.worker_loads.loads_run import RunLoads, until
 from labkit.charts.worker_loads.loads_team import Team
 from labkit.loads.curve import Period, merged
@@ -20,6 +19,8 @@ from labkit.loads.rows import Row, queue_rows
 from labkit.results.phrases import factor_text
 
 NAME_WIDTH = 1.6  # inches
+UNSEEN = "RabbitMQ sees no load with automatic acks"
+BRIEF_COUNTS = "even a brief task between reports shows as 1"
 MAX_COLUMNS = 6  # panels side by side
 MIN_BRIEF = 1.5  # seconds; a shorter period of brief tasks is just the API's lag after a worker's last task
 
@@ -28,10 +29,11 @@ class Form(Protocol):
     """A way to draw the ``Content``. Lengths are in inches, and heights are those of one panel.
 
     Attributes:
-        scale_name: What the first entries of the legend measure, or "" if they aren't a scale.
+        scale_name: What the colors of the ``scale`` measure, or "" if there are none.
+        scale: The colors that stand for loads.
         legend: The marks to explain.
+        explains_unseen: True if the panel of a run that ``is_unseen`` says why, so that the caption needn't.
         unit: The label of the y-axis, or "".
-        numbers: Numbers to write below the panels, one for each run, by their label.
         min_height: The height below which the form can't be read.
         usual_height: The height that the form gets, even if that makes the chart taller than a screen.
         ample_height: The height that it gets as far as the chart still fits.
@@ -40,9 +42,10 @@ class Form(Protocol):
     """
 
     scale_name: str
+    scale: list[Style]
     legend: list[Style]
+    explains_unseen: bool
     unit: str
-    numbers: dict[str, list[str]]
     min_height: float
     usual_height: float
     ample_height: float
@@ -118,11 +121,11 @@ class Content:
             (start, end) for start, end in until(row.brief, self.stops[index]) if end - start >= MIN_BRIEF
         ]
 
-    def peaks(self) -> dict[str, list[str]]:
-        """Return each run's highest load, if there are several runs."""
-        if len(self.runs) == 1:
-            return {}
-        return {"peak load": [_peak_label(run) for run in self.runs]}
+    def failing(self, index: int) -> list[Period]:
+        """Return the periods in which a fault made every task fail."""
+        faults = self.runs[index].facts.faults
+        periods = [(fault.after, fault.after + fault.seconds) for fault in faults if fault.seconds]
+        return until(periods, self.stops[index])
 
     def setup(self) -> list[str]:
         """Return the phrases of the caption that describe the runs."""
@@ -131,7 +134,7 @@ class Content:
             phrases.append(plural(len(self.workers), "worker"))
         return phrases
 
-    def sources(self) -> list[str]:
+    def sources(self, form: Form) -> list[str]:
         """Return the phrases of the caption that say where the numbers come from."""
         seconds = round(max(run.series.lag.gauges for run in self.runs))
         factor = self.time_scale.factor
@@ -144,16 +147,13 @@ class Content:
         phrases = [source]
         if self.teams:
             phrases.append("workers: the lab's record")
-        # The title of a single run says this, and an outline shows it.
-        if len(self.runs) > 1 and any(run.automatic and not run.really_held for run in self.runs):
-            phrases.append("the API can't see the load with auto-ack")
+        # A single run has dots for brief tasks, and its title mentions automatic acknowledgement.
+        if len(self.runs) > 1:
+            if any(curve.brief for run in self.runs for curve in run.series.workers.values()):
+                phrases.append(BRIEF_COUNTS)
+            if any(run.automatic and not (run.is_unseen and form.explains_unseen) for run in self.runs):
+                phrases.append(UNSEEN)
         return phrases
-
-
-def _peak_label(run: RunLoads) -> str:
-    if run.really_held:
-        return f"held {max(map(run.held_peak, run.really_held)):,}"
-    return "auto-ack" if run.automatic else loads_peaks.label(peak_load(run))
 
 
 def _length(run: RunLoads) -> float:

@@ -21,6 +21,7 @@ from labkit.charts.drawing.text_metrics import fit, names_in, width_of
 from labkit.charts.worker_loads.loads_areas import Areas, suits_areas
 from labkit.charts.worker_loads.loads_content import MAX_COLUMNS, Content, Form
 from labkit.charts.worker_loads.loads_heatmap import HeatMap
+from labkit.charts.worker_loads.loads_marks import mark_failing
 
 FORMS: dict[str, type[Areas | HeatMap]] = {"areas": Areas, "heatmap": HeatMap}
 MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
@@ -35,6 +36,9 @@ LEGEND_LINE = 1.12  # lines of text
 HEADING_PAD = 0.07
 COLUMN_GAP = 0.14
 LINE_GAP = 0.06
+NARROW_PANEL = 2.6  # narrower panels name the unit of time once, which leaves room for more ticks
+BARE_TICK_GAIN = 1.9  # how many times as close together ticks can be without their unit
+WIDEST_TIME_LABEL = "time (min)"
 CUT_LABEL_MARGIN = 0.45  # for the arrowhead, and half of the nearest tick's label
 
 
@@ -57,7 +61,9 @@ class LoadChart(Chart):
         look = self.look
         form = FORMS[style or _suitable_style(content)](content, look, compact=self.compact)
         # The text beside a compact chart gives the setup.
-        caption = content.sources() if self.compact else [workload, *content.setup(), *content.sources()]
+        caption = (
+            content.sources(form) if self.compact else [workload, *content.setup(), *content.sources(form)]
+        )
         footer = self._add_footer(form, caption, warning)
         header = LINE_GAP
         if self.get_suptitle():
@@ -72,8 +78,12 @@ class LoadChart(Chart):
         for index, heading in enumerate(grid.headings):
             axes = self._add_panel(grid.place(index, footer))
             has_y_axis = index % grid.columns == 0
-            _set_time_axis(axes, content, grid.width, 0, look)
+            if len(headings) > 1 and grid.width < NARROW_PANEL * look.zoom:
+                _set_narrow_time_axis(axes, content, grid.width, has_label=has_y_axis)
+            else:
+                _set_time_axis(axes, content, grid.width, 0, look)
             form.draw(axes, index, grid.width, has_y_axis=has_y_axis)
+            mark_failing(axes, content.failing(index))
             _mark_outlier(axes, content, index, grid.width)
             if not has_y_axis:
                 axes.set_yticks([])
@@ -82,7 +92,6 @@ class LoadChart(Chart):
             axes.set_title(heading, loc="left", y=1, pad=72 * grid.heading_pad, **heading_style)
             axes.xaxis.set_label_coords(0.5, -0.1)
             axes.yaxis.set_label_coords((PAD / 2 + look.line - grid.left) / grid.width, 0.5)
-            self._write_numbers(form.numbers, index, grid, footer)
         self.axes[0].set_ylabel(form.unit, **look.tight_text_style(color=GREY))
         return self
 
@@ -94,23 +103,16 @@ class LoadChart(Chart):
         axes.tick_params(axis="x", labelfontfamily=list(self.look.font))
         return axes
 
-    def _write_numbers(self, numbers: dict[str, list[str]], index: int, grid: _Grid, footer: float) -> None:
-        """Write a run's numbers below its panel, with their labels at the start of each tier."""
-        left, bottom, _, _ = grid.place(index, footer)
-        left *= self.get_figwidth()
-        for line, (label, values) in enumerate(numbers.items(), 1):
-            height = bottom * grid.figure_height - LINE_GAP - (line + 1) * self.look.line
-            style = self.look.tight_text_style(va="bottom", transform=self.dpi_scale_trans)
-            self.text(left, height, values[index], weight="bold", **style)
-            if index % grid.columns == 0:
-                self.text(left - PAD, height, label, ha="right", **style)
-
     def _add_footer(self, form: Form, caption: Sequence[str], warning: str) -> float:
         """Add the legend above the caption, or beside it if both fit on one line, and return their height."""
         look = self.look
         room = self.get_figwidth() - 2 * PAD
         heading = [Style(f"{form.scale_name}:", "none", edge="none")] if form.scale_name else []
-        legend_lines = _legend_lines([*heading, *form.legend], room, look)
+        legend_lines = _legend_lines([*heading, *form.scale, *form.legend], room, look)
+        if len(legend_lines) > 1 and heading and not self.compact:
+            # The scale and the marks are easier to tell apart on separate lines.
+            legend_lines = _legend_lines([*heading, *form.scale], room, look)
+            legend_lines += _legend_lines(form.legend, room, look)
         text_lines = caption_lines(caption, room / look.zoom)
         style = look.tight_text_style(color=GREY, va="bottom", transform=self.dpi_scale_trans)
         bottom = LINE_GAP
@@ -149,9 +151,9 @@ def draw_on(surface: CallerAxes, content: Content, headings: Sequence[str], styl
     look = surface.look
     panels = surface.panels()
     form: Form = FORMS[style or _suitable_style(content)](content, look)
-    surface.footnote(f"{SEPARATOR.join(content.sources())}.")
+    surface.footnote(f"{SEPARATOR.join(content.sources(form))}.")
     surface.footnote(form.scale_name and f"Color: {form.scale_name.lower()}.")
-    surface.key(form.legend)
+    surface.key([*form.scale, *form.legend])
     panels[0].name_y(form.unit.capitalize())
     for panel, heading in zip(panels, headings, strict=True):
         panel.head(heading)
@@ -164,6 +166,7 @@ def draw_on(surface: CallerAxes, content: Content, headings: Sequence[str], styl
         width = look.zoom * panel.inches[0] - form.totals_width
         _set_time_axis(panel, content, width, form.totals_width, look)
         form.draw(panel, index, width, has_y_axis=True)
+        mark_failing(panel, content.failing(index))
         _mark_outlier(panel, content, index, width)
     return surface
 
@@ -190,6 +193,19 @@ def _set_time_axis(axes: Axes, content: Content, width: float, inset: float, loo
     """Make the time axis ``width`` long, and leave ``inset`` free at its right."""
     content.time_scale.set_spaced_ticks(axes, content.seconds, width, look.size)
     axes.set_xlim(0, content.seconds * (width + inset) / width)
+
+
+def _set_narrow_time_axis(panel: Panel, content: Content, width: float, *, has_label: bool) -> None:
+    """Label the ticks with plain numbers, and name their unit to the left of the panel if it ``has_label``."""
+    look = panel.look
+    _set_time_axis(panel, content, BARE_TICK_GAIN * width, 0, look)
+    labels = [label.get_text().partition(" ") for label in panel.get_xticklabels()]
+    panel.set_xticks(panel.get_xticks(), [number for number, _, _ in labels])
+    if has_label:
+        _, _, unit = labels[-1]
+        style = look.tight_text_style(color=GREY, ha="right", va="top", annotation_clip=False)
+        offset = (-72 * 1.5 * PAD, -5)
+        panel.annotate(f"time ({unit})", (0, 0), offset, "axes fraction", "offset points", **style)
 
 
 def _legend_lines(styles: Sequence[Style], room: float, look: Look) -> list[list[Style]]:
@@ -233,7 +249,7 @@ class _Grid:
         self._form = form
         self._look = look
         self._figure_width = figure_width
-        labels_width = max((width_of(label, look.size) + PAD for label in form.numbers), default=0.0)
+        labels_width = width_of(WIDEST_TIME_LABEL, look.size) + PAD if len(headings) > 1 else 0.0
         self.left = PAD + max(form.names_width + (look.line if form.unit else 0.0), labels_width)
         fewest = math.ceil(len(headings) / MAX_COLUMNS)
         for tiers in range(fewest, fewest + 1 + (len(headings) > 4)):
@@ -246,7 +262,7 @@ class _Grid:
                 break
         self.heading_pad = HEADING_PAD * look.zoom
         self._above = look.line * max(len(heading.splitlines()) for heading in self.headings)
-        self._below = look.line * (1 + len(form.numbers)) + LINE_GAP * (2 if form.numbers or tiers > 1 else 1)
+        self._below = look.line + LINE_GAP * (2 if tiers > 1 else 1)
 
     def fit_height(self, frame: float, max_height: float, figsize: Size | None) -> None:
         """Set the heights, in a figure whose title and footer take the height ``frame``."""

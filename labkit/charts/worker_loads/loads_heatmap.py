@@ -16,16 +16,18 @@ from matplotlib.path import Path
 from labkit.charts.drawing.chart import Style
 from labkit.charts.drawing.colours import FAINT, GREY, INK, PALE, PAPER, SHADE, TROUBLE
 from labkit.charts.drawing.look import Look
-from labkit.charts.drawing.text_metrics import names_in, width_of
+from labkit.charts.drawing.text_metrics import fit, names_in, width_of
 from labkit.charts.timelines.timeline_styles import CROSS
-from labkit.charts.worker_loads.loads_content import MAX_COLUMNS, NAME_WIDTH, Content
+from labkit.charts.worker_loads.loads_content import MAX_COLUMNS, NAME_WIDTH, UNSEEN, Content
 from labkit.charts.worker_loads.loads_marks import (
     BRIEF,
     NO_DATA,
+    NO_QUEUE,
     OUTLINE,
     READY,
     REALLY_HELD,
     RUN_ENDED,
+    TASKS_FAIL,
     mark_crosses,
     mark_end,
     outlines,
@@ -42,6 +44,7 @@ ABSENT = Style("not running", PAPER, edge=PALE)
 # In lines of text
 STRIP = 2.6  # for one queue, including the gap below it; several queues get less each
 MIN_STRIP = 2.2
+STRIP_GROWTH = 1.4  # lines that the strips share, unless the chart is compact
 STRIP_GAP = 0.5
 MAX_ROW = 2.0  # the strips get any further room
 NAMED_ROWS = 20  # rows that each have room for a name; more of them get thinner
@@ -63,6 +66,7 @@ class HeatMap:
     """The ``Form`` in which a load is a color."""
 
     unit = ""
+    explains_unseen = True
     totals_width = 0.0
     ample_height = 0.0
 
@@ -73,7 +77,7 @@ class HeatMap:
         shades = zip(level_labels(self._limits), level_shades(self._limits), strict=True)
         self._levels = [Style(label, shade) for label, shade in shades]
         self._held_peak = max(
-            (run.held_peak(name) for run in content.runs for name in run.really_held), default=0
+            (run.held_peak(name) for run in content.runs for name in run.outlined), default=0
         )
         self._names = _worker_names(content)
         self._queue_names = _queue_names(content.queue_rows[0])
@@ -83,6 +87,8 @@ class HeatMap:
         self._count = max(len(content.workers), 1)
         queues = len(self._queue_names)
         self._strips = look.line * queues * (STRIP if queues == 1 else MIN_STRIP)
+        if queues and not compact:
+            self._strips += look.line * STRIP_GROWTH
         named_rows = NAMED_ROWS if len(content.runs) <= MAX_COLUMNS else TIERED_NAMED_ROWS
         named_rows = COMPACT_NAMED_ROWS if compact else named_rows
         lines = min(max(min(self._count, named_rows), THIN_ROW * self._count), MAX_LINES)
@@ -92,8 +98,8 @@ class HeatMap:
         has_own = any(curve.peak for run in content.runs for curve in run.series.own.values())
         self.scale_name = "Unacked + own queue" if has_own else "Unacked messages"
         has_load = any(run.peak for run in content.runs)
-        self.legend = [ZERO, *(self._levels if has_load else []), *self._marks()]
-        self.numbers = {} if compact else content.peaks()
+        self.scale = [ZERO, *(self._levels if has_load else [])]
+        self.legend = self._marks()
         name_lines = "\n".join([*self._names, *self._queue_names]).splitlines()
         self._queue_pad = (
             TICK_GAP / 2 + width_of(f"{max(self._queue_peaks, default=0):,}", look.size) + TICK_GAP
@@ -116,7 +122,9 @@ class HeatMap:
     def draw(self, axes: Axes, index: int, width: float, *, has_y_axis: bool) -> None:
         """Draw the run with this index, so that the time axis is ``width`` long."""
         axes.set_ylim(self._count, self._top)
-        boxes = self._worker_boxes(index)
+        is_unseen = self._content.runs[index].is_unseen
+        # Rows of zeros would pass for idle workers.
+        boxes = defaultdict(list) if is_unseen else self._worker_boxes(index)
         for position, row in enumerate(self._content.queue_rows[index]):
             top, bottom = self._strip_edges(position)
             boxes[NO_DATA] += [(start, end, top, bottom) for start, end in self._content.gaps(index, row)]
@@ -124,9 +132,12 @@ class HeatMap:
         # The zeros go first, because the other boxes may cover them.
         for style in (ZERO, *self._levels, STARTING, NO_DATA, BRIEF):
             _fill(axes, boxes[style], style)
-        self._frame(axes, index)
-        self._outline_held(axes, index)
-        self._mark_departures(axes, index, width)
+        if is_unseen:
+            self._explain_unseen(axes, width)
+        else:
+            self._frame(axes, index)
+            self._outline_held(axes, index)
+            self._mark_departures(axes, index, width)
         if end := self._content.ends[index]:
             mark_end(axes, end)
         if has_y_axis:
@@ -138,10 +149,12 @@ class HeatMap:
         content = self._content
         runs = content.runs
         rows = [(index, row) for index in range(len(runs)) for row in content.rows(index)]
-        departures = sorted({word for run in runs for word in run.exit_words})
-        if any(run.kills for run in runs) and "killed" not in departures:
+        rows = [(index, row) for index, row in rows if row.kind == "queue" or not runs[index].is_unseen]
+        drawn = [run for run in runs if not run.is_unseen]
+        departures = sorted({word for run in drawn for word in run.exit_words})
+        if any(run.kills for run in drawn) and "killed" not in departures:
             departures.append("killed during a task")
-        if any(run.disconnects for run in runs):
+        if any(run.disconnects for run in drawn):
             departures.append("disconnected")
         cross = Style(" or ".join(departures), TROUBLE, marker=CROSS["marker"])
         is_used = {
@@ -153,6 +166,7 @@ class HeatMap:
             ABSENT: any(_has_absences(row, content.stops[index]) for index, row in rows),
             STARTING: any(team.sizes != team.connected for team in content.teams),
             cross: bool(departures),
+            TASKS_FAIL: any(map(content.failing, range(len(runs)))),
             RUN_ENDED: any(content.ends),
         }
         return [style for style in is_used if is_used[style]]
@@ -189,12 +203,22 @@ class HeatMap:
             LineCollection([border], colors=PALE, linewidth=0.8, clip_on=False), autolim=False
         )
 
+    def _explain_unseen(self, axes: Axes, width: float) -> None:
+        """Say why a panel has no rows, in fewer words if it's small."""
+        look = self._look
+        lines = fit(UNSEEN, width / look.zoom)
+        if " ".join(lines) != UNSEEN or len(lines) * look.line > self._count * self._row:
+            lines = ["auto-ack:", "no data"]
+        style = look.tight_text_style(color=GREY, ha="center", va="center", in_layout=False, zorder=3)
+        backdrop = {"facecolor": look.color(PAPER), "linewidth": 0, "pad": 1}
+        axes.text(self._content.seconds / 2, self._count / 2, "\n".join(lines), bbox=backdrop, **style)
+
     def _outline_held(self, axes: Axes, index: int) -> None:
         run = self._content.runs[index]
         shapes = []
         for bottom, name in enumerate(self._content.workers, 1):
-            if name in run.really_held:
-                steps = steps_until(run.really_held[name], self._content.stops[index])
+            if name in run.outlined:
+                steps = steps_until(run.outlined[name], self._content.stops[index])
                 shapes += outlines(steps, bottom - 0.1, -0.8 / max(self._held_peak, 1))
         if shapes:
             width = min(1.3, max(0.4, 10 * self._row))
@@ -240,7 +264,7 @@ class HeatMap:
             return
         start = steps[0].start if steps else 0.0
         room = (stop - start) * width / self._content.seconds
-        options = ("empty", "0") if row.ready else ("no such queue", "none")
+        options = ("empty", "0") if row.ready else (NO_QUEUE,)
         remark = next((text for text in options if width_of(text, self._look.size) <= room), "")
         if remark and self._strip >= 1.5 * self._look.line:
             text_style = self._look.tight_text_style(color=GREY, ha="center", va="bottom", in_layout=False)

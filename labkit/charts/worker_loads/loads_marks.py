@@ -13,12 +13,13 @@ from labkit.charts.drawing import colours
 from labkit.charts.drawing.chart import Style
 from labkit.charts.drawing.colours import INK, LIGHT_BLUE, OCHRE, SHADE
 from labkit.charts.drawing.look import Look
-from labkit.charts.timelines.timeline_styles import CROSS
-from labkit.loads.curve import Step
+from labkit.charts.timelines.timeline_styles import CROSS, FAILING, FAILING_LABEL
+from labkit.loads.curve import Period, Step
 
 Shape = list[tuple[float, float]]
 
 OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
+FAILING_BAR = 5.0  # points
 END_LINE: dict[str, Any] = {"linestyle": (0, (1, 1.2)), "linewidth": 1.6}
 
 
@@ -28,11 +29,31 @@ class _EndStyle(Style):
         return Line2D([], [], color=self.colour, label=self.label, **END_LINE)
 
 
+@dataclass(frozen=True)
+class _BarStyle(Style):
+    def in_key(self) -> Artist:
+        return Line2D(
+            [], [], color=self.colour, label=self.label, linewidth=FAILING_BAR, solid_capstyle="butt"
+        )
+
+
 READY = Style("ready", LIGHT_BLUE, edge=colours.READY)
 NO_DATA = Style("no data", "none", "///", edge=SHADE)
 BRIEF = Style("brief tasks between reports", "none", "....", edge=OCHRE)
 REALLY_HELD = Style("really held (the lab's record)", "none", edge=INK)
 RUN_ENDED = _EndStyle("run ended", INK)
+TASKS_FAIL = _BarStyle(FAILING_LABEL, FAILING["edgecolor"])
+NO_QUEUE = "not used"  # in the row of a kind of queue that only other runs had
+
+
+def mark_failing(axes: Axes, periods: Sequence[Period]) -> None:
+    """Draw a bar along the time axis while every task fails. A band across the rows would change their colors."""
+    if periods:
+        bottom, _ = axes.get_ylim()
+        lines = [[(start, bottom), (end, bottom)] for start, end in periods]
+        bars = LineCollection(lines, colors=TASKS_FAIL.colour, label=TASKS_FAIL.label, linewidth=FAILING_BAR)
+        bars.set(zorder=2.4, clip_on=False, capstyle="butt")
+        axes.add_collection(bars, autolim=False)
 
 
 def mark_end(axes: Axes, time: float) -> None:

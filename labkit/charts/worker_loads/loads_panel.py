@@ -19,6 +19,7 @@ from labkit.charts.worker_loads.loads_findings import acks_early
 from labkit.charts.worker_loads.loads_marks import (
     BRIEF,
     NO_DATA,
+    NO_QUEUE,
     OUTLINE,
     READY,
     REALLY_HELD,
@@ -97,7 +98,7 @@ class LoadPanel:
                 areas = PolyCollection(polygons, label=style.label, clip_on=False, **outline)
                 self._axes.add_collection(areas, autolim=False)
         for row, band in zip(self._rows, self._scale.bands, strict=True):
-            if row.kind == "worker" and row.name in self._run.really_held:
+            if row.kind == "worker" and row.name in self._run.outlined:
                 self._outline_held(row, band)
         if self._team is not None:
             self._draw_team(self._team, self._rows)
@@ -106,7 +107,7 @@ class LoadPanel:
 
     def _outline_held(self, row: Row, band: Band) -> None:
         """Outline what a worker with automatic acknowledgement really held, above the API's zero."""
-        shapes = self._areas(band, self._run.really_held[row.name])
+        shapes = self._areas(band, self._run.outlined[row.name])
         self._add_lines(shapes, colors=INK, linewidth=HELD_OUTLINE, label=REALLY_HELD.label, zorder=2.2)
         zeros = [step for step in steps_until(row.complete.steps, self._stop) if not step.value]
         lines = [self._level(band.base, step.start, step.end) for step in zeros]
@@ -185,7 +186,7 @@ class LoadPanel:
     def _words_for_missing(self, row: Row) -> list[str]:
         """Return what to write in a row for which this run has no curve."""
         if row.kind == "queue":
-            return ["no such queue", "none"]
+            return [NO_QUEUE]
         if self._team is None or not self._team.is_scaled:
             return ["n/a"]
         return [] if self._team.starting(row.name) else ["not started", "n/a"]
@@ -221,7 +222,7 @@ class LoadPanel:
         """Write the row's labels, the most important first."""
         if row.kind == "worker":
             self._label_absence(row, band)
-            if row.name in self._run.really_held:
+            if row.name in self._run.outlined:
                 self._label_held(row, band)
                 return
         zero = _words_for_zero(self._run, row)
@@ -243,7 +244,7 @@ class LoadPanel:
 
     def _label_held(self, row: Row, band: Band) -> None:
         """Say what the API reported, and number the steps of the outline above it."""
-        steps = [step for step in steps_until(self._run.really_held[row.name], self._stop) if step.value]
+        steps = [step for step in steps_until(self._run.outlined[row.name], self._stop) if step.value]
         line = self._look.line
         tall = merged((step.start, step.end) for step in steps if step.value * band.unit >= 1.3 * line)
         zeros = [step for step in row.complete.steps if not step.value]
@@ -271,7 +272,7 @@ class LoadPanel:
         has_stopped = row.name in self._run.stopped
         words = ["stopped"] if has_stopped else ["✕ disconnected", "✕ gone"]
         options = [*words] if has_stopped else [*words, "✕"]
-        held = self._run.really_held.get(row.name)
+        held = self._run.outlined.get(row.name)
         gone_at = max(curve.gone_at, held[-1].end) if held else curve.gone_at
         if series.handover and (requeued := series.handover.requeued.get(row.name)):
             options[:0] = [f"{word}, {requeued:,} requeued" for word in words]

@@ -6,13 +6,6 @@ from labkit.loads.curve import Peak
 NOTHING_HELD = "RabbitMQ never reported a worker holding a task"
 
 
-def label(peak: Peak) -> str:
-    """Return a peak as a number, with "≥" if the real one may be higher, or "?" if nothing is known about it."""
-    if peak.is_exact:
-        return f"{peak.at_least:,}"
-    return f"≥{peak.at_least:,}" if peak.at_least else "?"
-
-
 def amount(peak: Peak, noun: str) -> str:
     """Return a peak in words, such as "3 tasks" or "at least 3 tasks"."""
     count = plural(peak.at_least, noun)

@@ -1,8 +1,10 @@
 """Gather what a load chart shows of one run: the API's numbers, and what only the lab's record knows."""
 
 import math
+from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterable
+from dataclasses import replace
 from functools import cached_property
 from itertools import pairwise
 
@@ -10,19 +12,29 @@ from labkit.charts.drawing.chart_input import ChartInput
 from labkit.charts.drawing.trouble_text import exit_word
 from labkit.charts.worker_loads.loads_team import series_of
 from labkit.ledger.evidence import Evidence
-from labkit.loads.curve import Period, Step
+from labkit.loads.curve import Curve, Period, Step
 from labkit.loads.rows import Row, worker_row
 from labkit.loads.series import LoadSeries
 
 
 class RunLoads:
-    """One run of a load chart. Times are in seconds since its first task."""
+    """One run of a load chart. Times are in seconds since its first task.
 
-    def __init__(self, run: ChartInput, series: LoadSeries | None = None) -> None:
+    A run that ``is_compared`` with others has a narrow panel, and therefore fewer marks: brief tasks count as a load
+    of 1, and nothing is outlined.
+    """
+
+    def __init__(
+        self, run: ChartInput, series: LoadSeries | None = None, *, is_compared: bool = False
+    ) -> None:
         self.run = run
         self.facts = run.facts
         self.series = series or series_of(run)
         self.rows = {name: worker_row(self.series, name) for name in self.series.workers}
+        self.is_compared = is_compared
+        if is_compared:
+            for name, row in self.rows.items():
+                self.rows[name] = replace(row, held=[_with_brief_tasks(curve) for curve in row.held])
 
     def row(self, worker: str) -> Row:
         """Return a worker's row, which is empty if this run doesn't have that worker."""
@@ -55,6 +67,16 @@ class RunLoads:
                 changes[names[delivery.worker]][start] += 1
                 changes[names[delivery.worker]][max(start, end)] -= 1
         return {name: _steps(worker_changes) for name, worker_changes in changes.items()}
+
+    @property
+    def outlined(self) -> dict[str, list[Step]]:
+        """The part of ``really_held`` that the chart draws."""
+        return {} if self.is_compared else self.really_held
+
+    @cached_property
+    def is_unseen(self) -> bool:
+        """True if automatic acknowledgement hid the whole team's load, and no outline makes up for that."""
+        return self.is_compared and bool(self.automatic) and not self.peak
 
     def held_peak(self, worker: str) -> int:
         """Return the highest number among a worker's ``really_held``, or 0."""
@@ -106,6 +128,19 @@ def until(periods: Iterable[Period], stop: float) -> list[Period]:
 def steps_until(steps: Iterable[Step], stop: float) -> list[Step]:
     """Return the parts of these steps that lie before ``stop``."""
     return [step._replace(end=min(step.end, stop)) for step in steps if step.start < stop]
+
+
+def _with_brief_tasks(curve: Curve) -> Curve:
+    """Return a worker's curve with 1 in place of each 0 that its delivery counter contradicts.
+
+    The gauge is a snapshot. With brief tasks, it can catch one worker busy every time, and an equally busy one never.
+    """
+    values = list(curve.values)
+    for start, end in curve.brief:
+        for index in range(bisect_right(curve.times, start), bisect_right(curve.times, end)):
+            if values[index] == 0:
+                values[index] = 1
+    return replace(curve, values=values, brief=())
 
 
 def _steps(changes: Counter[float]) -> list[Step]:

@@ -20,6 +20,7 @@ from labkit.results.comparisons.comparison import Comparison
 CRASHED = Style("crashed", TROUBLE, marker="X")
 BAR_SHARE = 0.82  # of a worker's place in a row
 TALLEST_BAR = 0.86  # of a row's height
+CROSS_ROOM = 0.24  # of a row's height, added below its bars if any worker died
 MAX_ROOMY_ROWS = 8  # strategies for which a full-size chart grows taller
 NUMBERED_PREFIX = "worker-"
 
@@ -28,6 +29,7 @@ ROW_HEIGHT = 1.1
 ROOMY_ROW_HEIGHT = 0.55
 MIN_ROW_HEIGHT = 0.44  # a number fits either into a bar or above it
 NUMBER_HEIGHT = 0.21
+CROSS_SIZE = 0.15
 MAX_BAR_WIDTH = 0.9
 SIDE_MARGINS = 0.5
 MAX_NAME_WIDTH = 1.2
@@ -53,9 +55,11 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
     if deaths := {word for team in totals for word in team.deaths.values()}:
         chart.key([replace(CRASHED, label=" or ".join(sorted(deaths)))])
     (panel,) = chart.panels()
-    pitch = top / TALLEST_BAR
+    cross_room = CROSS_ROOM if deaths else 0.0
+    below = top / TALLEST_BAR * cross_room
+    pitch = top / TALLEST_BAR + below
     floors = [pitch * row for row in reversed(range(len(totals)))]
-    panel.set(xlim=(0, room / place_width), ylim=(0, pitch * len(totals)))
+    panel.set(xlim=(0, room / place_width), ylim=(-below, pitch * len(totals) - below))
     panel.spines[:].set_visible(False)
     panel.name_rows([floor + top / 2 for floor in floors], names, linespacing=1.0)
     label = _name_workers(panel, workers, speeds, place_width)
@@ -63,6 +67,7 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
     panel.foot(label, room)
     is_tight = chart.compact or len(totals) > MAX_ROOMY_ROWS
     min_row_height = MIN_ROW_HEIGHT if is_tight else ROOMY_ROW_HEIGHT
+    min_row_height = max(min_row_height, MIN_ROW_HEIGHT * (1 + cross_room))
     chart.arrange(ROW_HEIGHT * len(totals), min_row_height * len(totals))
 
     tasks_per_inch = pitch * len(totals) / panel.inches[1]
@@ -77,9 +82,10 @@ def draw_bars(chart: Chart, comparison: Comparison, totals: Sequence[WorkerTotal
                     panel, count, middles[name], floor, top, NUMBER_HEIGHT * tasks_per_inch, colors[row]
                 )
         if team.deaths:
-            # Beside the bar, the cross doesn't cover the number.
-            places = [middles[name] + (half_width if has_numbers else 0) for name in team.deaths]
-            _mark_crashes(panel, places, floor)
+            # Below the line, the cross covers neither the bar nor its number.
+            _mark_crashes(
+                panel, [middles[name] for name in team.deaths], floor - CROSS_SIZE / 2 * tasks_per_inch
+            )
         _write_notes(panel, len(workers), floor + top / 2, ranges[row], missing[row])
     return chart
 
@@ -126,6 +132,9 @@ def _name_speeds(panel: Panel, speeds: Sequence[float], width: float) -> None:
     for speed, group in groupby(speeds):
         size = len(list(group))
         label = f"{speed:.3g}×"
+        # In the middle of a group, a bare speed would seem to belong to one bar.
+        options = [f"{size} workers at {label}", f"{size} at {label}"] if size > 1 else []
+        label = next((text for text in options if _widest([text]) <= size * width), label)
         middle = start + size / 2
         reach = _widest([label]) / width / 2
         if middle - reach >= free_from:
@@ -177,13 +186,13 @@ def _write_count(
         panel.write(middle, floor + height + text_height / 2, text, ha="center", color=INK)
 
 
-def _mark_crashes(panel: Panel, places: Sequence[float], floor: float) -> None:
+def _mark_crashes(panel: Panel, places: Sequence[float], height: float) -> None:
     panel.plot(
         places,
-        [floor] * len(places),
+        [height] * len(places),
         linestyle="",
         marker=CRASHED.marker,
-        markersize=13,
+        markersize=72 * CROSS_SIZE,
         color=CRASHED.colour,
         markeredgecolor=PAPER,
         clip_on=False,

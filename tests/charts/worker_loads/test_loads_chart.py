@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.charts.chart_text import words
-from support.charts.load_picture import baselines, drawn_at, heights, labels
+from support.charts.load_picture import baselines, cells_at, drawn_at, heights, labels
 from support.loads.sampled_runs import (
     GONE,
     SILENT,
@@ -20,6 +20,7 @@ from support.results.stories import story
 
 from labkit import charts
 from labkit.charts.timelines.timeline_styles import CROSS
+from labkit.charts.worker_loads.loads_content import BRIEF_COUNTS
 from labkit.charts.worker_loads.loads_marks import BRIEF, NO_DATA
 from labkit.ledger.notices import NoticeKind
 from labkit.loads import Load, Loads, Sample
@@ -98,6 +99,20 @@ def test_a_worker_whose_tasks_the_api_missed_is_not_shown_as_idle():
     assert labels(chart.axes[0], "Ben") == ["56 delivered"]
     assert list(heights(chart.axes[0], BRIEF, 4.5)) == ["Ben"]
     assert "Ben" not in chart.title
+
+
+@pytest.mark.parametrize("compact", [False, True])
+def test_in_a_comparison_equal_counters_look_the_same_whichever_way_the_snapshots_fell(compact):
+    run = sampled(Ada=[1] * 8, Ben=[0] * 8, Cleo=[1, 0] * 4, Dan=[0] * 8)
+    for worker in ("Ada", "Ben", "Cleo"):
+        with_brief_tasks(run, worker, 5)
+    heat_map = charts.loads([run, run], style="heatmap", compact=compact)
+    areas = charts.loads([run, run], style="areas", compact=compact)
+    for second in (2.5, 3.5, 4.5, 5.5):
+        assert cells_at(heat_map.axes[0], second) == ["1", "1", "1", "0"]
+        assert drawn_at(areas.axes[0], second)[1:] == [1, 1, 1, 0]
+    assert BRIEF.label not in [*words(heat_map), *words(areas)]
+    assert BRIEF_COUNTS in " ".join(words(heat_map))
 
 
 def test_a_sliver_of_brief_tasks_gets_neither_a_mark_nor_a_legend_entry():

@@ -18,7 +18,8 @@ from support.results.simulated_runs import simulated, workload
 
 from labkit import charts
 from labkit.charts.drawing import colours
-from labkit.charts.worker_loads.loads_marks import REALLY_HELD, RUN_ENDED
+from labkit.charts.worker_loads.loads_content import UNSEEN
+from labkit.charts.worker_loads.loads_marks import REALLY_HELD, RUN_ENDED, TASKS_FAIL
 from labkit.errors import UsageError
 from labkit.loads.levels import DARK_SHADES, MAX_LEVELS, SHADES, level_labels, level_limits, level_of
 from labkit.results.comparisons.comparison import Comparison
@@ -86,8 +87,15 @@ def test_a_generated_comparison_has_the_numbers_of_its_dataframes_and_no_text_pr
                 # A load that would be too thin to see is drawn a little higher.
                 assert drawn_at(panel, second - 0.1)[1:] == pytest.approx(loads, abs=0.5)
                 continue
+            if "auto-ack" in result.name:
+                assert set(cells_at(panel, second - 0.1)) == {None}
+                continue
             for cell, load in zip(cells_at(panel, second - 0.1), loads, strict=True):
-                assert cell in (None, "no data") if load is None else covers(cell, load)
+                if load is None:
+                    assert cell in (None, "no data")
+                else:
+                    # A brief task turns a 0 into a 1.
+                    assert covers(cell, load) or (load, cell) == (0, "1")
                 checked += 1
             if not pandas.isna(ready):
                 assert strip_at(panel, second - 0.1) == pytest.approx(ready, abs=0.06 * frame.ready.max())
@@ -172,6 +180,35 @@ def test_a_heat_map_keeps_the_apis_zero_below_the_outlines():
     (panel,) = charts.loads(with_automatic_acks(8)).axes
     assert set(cells_at(panel, 2.25)) == {"0"}
     assert {int(outline[0, 1]) for outline in shapes(panel, REALLY_HELD)} == set(range(8))
+
+
+@pytest.mark.parametrize("compact", [False, True])
+@pytest.mark.parametrize("style", ["areas", "heatmap"])
+def test_a_comparison_says_that_auto_ack_hides_the_load_instead_of_outlining_it(style, compact):
+    chart = charts.loads([with_automatic_acks(2), no_limit()], style=style, compact=compact)
+    assert not shapes(chart.axes[0], REALLY_HELD)
+    assert " ".join(" ".join(words(chart)).split()).count(UNSEEN) == 1
+    if style == "heatmap":
+        assert set(cells_at(chart.axes[0], 2.25)) == {None}, "a zero would pass for an idle worker"
+    assert text_problems(chart) == []
+
+
+@pytest.mark.parametrize("style", ["areas", "heatmap"])
+def test_the_period_in_which_tasks_fail_is_marked_in_every_panel(style):
+    about = {"faults": [{"what": "fail", "worker": "", "after": 2, "seconds": 3}]}
+    chart = charts.loads(lasting(7, 8, about=about), style=style)
+    for panel in chart.axes:
+        (bar,) = shapes(panel, TASKS_FAIL)
+        assert list(bar[:, 0]) == pytest.approx([2, 5])
+    assert TASKS_FAIL.label in words(chart)
+
+
+@pytest.mark.parametrize("compact", [False, True])
+def test_narrow_panels_have_at_least_three_ticks_and_name_their_unit_once(compact):
+    chart = charts.loads(lasting(15, 16, 17, 18, 19), compact=compact)
+    assert min(len(panel.get_xticks()) for panel in chart.axes) >= 3
+    assert words(chart).count("time (s)") == 1
+    assert text_problems(chart) == []
 
 
 def test_the_caption_has_the_speeds_the_latency_and_the_faults():

@@ -66,3 +66,20 @@ def test_one_swamped_worker_is_cut_off_and_keeps_its_number():
     assert even == [5] * 6 and 5 < swamped[0] < 15
     assert [line.get_marker() for line in chart.axes[0].lines] == ["^"]
     assert "30" in words(chart)
+
+
+@pytest.mark.parametrize("compact", [False, True])
+def test_the_cross_of_a_killed_worker_touches_no_bar(compact):
+    about = {"faults": [{"what": "crash", "worker": "worker-1", "after": 3}]}
+    chart = tasks_per_worker(Comparison(tuple(dealt(name, 6, 6, about=about) for name in "abcd")), compact)
+    chart.draw_without_rendering()
+    (panel,) = chart.axes
+    crosses = [line.get_window_extent().padded(-1) for line in panel.lines if line.get_marker() == "X"]
+    bars = [path.get_extents(panel.transData) for row in bar_rows(chart) for path in row.get_paths()]
+    assert len(crosses) == 4
+    assert not any(cross.overlaps(bar) for cross in crosses for bar in bars)
+
+
+def test_a_speed_that_labels_several_bars_says_how_many():
+    team = [dealt(name, *[3] * 16, speeds=[1] * 15 + [0.25]) for name in ("prefetch 1", "round-robin")]
+    assert {"15 workers at 1×", "0.25×"} <= set(words(tasks_per_worker(Comparison(tuple(team)))))
