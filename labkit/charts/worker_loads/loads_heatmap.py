@@ -44,7 +44,7 @@ ABSENT = Style("not running", PAPER, edge=PALE)
 # In lines of text
 STRIP = 2.6  # for one queue, including the gap below it; several queues get less each
 MIN_STRIP = 2.2
-STRIP_GROWTH = 1.4  # lines that the strips share, unless the chart is compact
+STRIP_GROWTH = 1.4  # lines that the strips share, unless the chart is compact or has several tiers
 STRIP_GAP = 0.5
 MAX_ROW = 2.0  # the strips get any further room
 NAMED_ROWS = 20  # rows that each have room for a name; more of them get thinner
@@ -87,7 +87,7 @@ class HeatMap:
         self._count = max(len(content.workers), 1)
         queues = len(self._queue_names)
         self._strips = look.line * queues * (STRIP if queues == 1 else MIN_STRIP)
-        if queues and not compact:
+        if queues and not compact and len(content.runs) <= MAX_COLUMNS:
             self._strips += look.line * STRIP_GROWTH
         named_rows = NAMED_ROWS if len(content.runs) <= MAX_COLUMNS else TIERED_NAMED_ROWS
         named_rows = COMPACT_NAMED_ROWS if compact else named_rows

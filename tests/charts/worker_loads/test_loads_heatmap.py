@@ -115,8 +115,9 @@ def test_a_crash_is_marked_in_its_workers_row_at_the_recorded_time():
     comparison = generated(4, 2, 39)
     (fault,) = comparison.results[0].facts.faults
     row = int(fault.worker.removeprefix("worker-")) - 0.5
-    for panel in charts.loads(comparison).axes:
-        assert panel.lines[0].get_xydata().tolist() == [[pytest.approx(fault.after), row]]
+    for panel, result in zip(charts.loads(comparison).axes, comparison, strict=True):
+        expected = [] if "auto-ack" in result.name else [[[pytest.approx(fault.after), row]]]
+        assert [line.get_xydata().tolist() for line in panel.lines] == expected
 
 
 def test_a_scalers_workers_start_run_and_are_killed_in_their_rows():

@@ -13,6 +13,7 @@ from support.charts.load_picture import axes_share, baselines, drawn_at, labels,
 from support.loads.sampled_runs import automatic, crash, crowd, no_limit, prefetch_one, sampled, swamped
 
 from labkit import charts
+from labkit.charts.worker_loads.loads_content import UNSEEN
 from labkit.charts.worker_loads.loads_scale import RowNeed, common_scale
 from labkit.errors import UsageError
 from labkit.loads import Load, Loads
@@ -82,7 +83,7 @@ def test_a_title_gives_no_peak_for_a_load_that_the_api_cannot_see():
     mixed = sampled(Ada=[0] * 6, Ben=[1] * 6, final=final)
     assert "can't see the load of Ada" in charts.loads(mixed).title
     for hidden in (mixed, automatic()):
-        assert "can't see the load" in " ".join(words(charts.loads({"auto": hidden, "fair": prefetch_one()})))
+        assert UNSEEN in " ".join(words(charts.loads({"auto": hidden, "fair": prefetch_one()})))
 
 
 @settings(max_examples=150, derandomize=True, deadline=None)
