@@ -192,7 +192,7 @@ def _suitable_style(content: Content) -> str:
 def _set_time_axis(axes: Axes, content: Content, width: float, inset: float, look: Look) -> None:
     """Make the time axis ``width`` long, and leave ``inset`` free at its right."""
     content.time_scale.set_spaced_ticks(axes, content.seconds, width, look.size)
-    axes.set_xlim(0, content.seconds * (width + inset) / width)
+    axes.set_xlim(0, content.seconds * (1 + inset / width))
 
 
 def _set_narrow_time_axis(panel: Panel, content: Content, width: float, *, has_label: bool) -> None:
