@@ -15,7 +15,6 @@ TOTAL_TIME_NOISE = 0.05  # share of the shorter time
 WAIT_NOISE = 0.10  # a percentile depends on a few tasks, so it varies more than a total
 SHARE_NOISE = 0.01  # of all tasks
 MIN_TASKS_FOR_P95 = 20  # with fewer, the 95th percentile is just the longest time
-PRECISE_BELOW = 2.0  # seconds; with one decimal, a winner's total time could look like a loser's
 
 Quantity = Literal["total", "wait", "finish", "count", "share", "cost"]
 Statistic = Literal["median", "p95", "longest", "mean"]
@@ -59,9 +58,7 @@ class Measure:
     def text(self, result: Result) -> str:
         """Return the ``amount`` with its unit."""
         seconds = self.amount(result)
-        if seconds is None:
-            return "unknown"
-        return duration(seconds, precise=self.quantity == "total" and seconds < PRECISE_BELOW)
+        return "unknown" if seconds is None else duration(seconds)
 
     def phrase(self, text: str) -> str:
         """Return what a strategy won or tied with: "a total time of 3.3 s"."""

@@ -57,6 +57,10 @@ def answer(verdict: Verdict) -> str:
     contrast = f"versus {measure.text(verdict.rival)} with {quoted(verdict.rival.name)}"
     if measure.amount(verdict.rival) is None:
         contrast = f"while {quoted(verdict.rival.name)} finished none of those tasks"
+    elif measure.quantity == "total" and measure.text(verdict.rival) == shared_text(measure, winners):
+        # Between 1 s and 2 s, rounding can hide a lead.
+        lead = measure.value(verdict.rival) - max(map(measure.value, winners))
+        contrast = f"{verdict.rival.facts.time_text(lead)} ahead of {quoted(verdict.rival.name)}"
     return f"{_scope(verdict)}{subject} {verb} with {number}, {contrast}"
 
 

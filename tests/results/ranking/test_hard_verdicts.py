@@ -73,9 +73,9 @@ def test_the_verdict_says_which_goal_it_assumed():
 @pytest.mark.parametrize(
     ("baseline", "headline"),
     [
-        (None, "“c” won with a total time of 1.00 s, versus 3.0 s with “a”"),
-        (1, "“c” won with a total time of 1.00 s, versus 4.0 s with “b”"),
-        (2, "“c” won with a total time of 1.00 s, versus 3.0 s with “a”"),
+        (None, "“c” won with a total time of 1.0 s, versus 3.0 s with “a”"),
+        (1, "“c” won with a total time of 1.0 s, versus 4.0 s with “b”"),
+        (2, "“c” won with a total time of 1.0 s, versus 3.0 s with “a”"),
     ],
 )
 def test_the_winner_is_compared_with_the_baseline(baseline, headline):

@@ -126,7 +126,7 @@ def test_many_customers_are_grouped_into_the_busiest_and_the_others():
         ((2.0,), "a", "“a” finished 6 tasks in 2.0 s"),
         ((3.0, 2.0), "b", "“b” won with a total time of 2.0 s, versus 3.0 s with “a”"),
         ((2.0, 2.09), "ab", "It's a tie, with a total time of 2.0 s to 2.1 s"),
-        ((1.06, 1.14), "a", "“a” won with a total time of 1.06 s, versus 1.14 s with “b”"),
+        ((1.06, 1.14), "a", "“a” won with a total time of 1.1 s, 80 ms ahead of “b”"),
         (
             (2.0, 4.0, 2.0),
             "ac",

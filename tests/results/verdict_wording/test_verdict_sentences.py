@@ -84,7 +84,7 @@ def test_a_win_on_order_comes_with_its_cause_and_its_price():
 @pytest.mark.parametrize(
     ("tasks", "workers", "about", "expected"),
     [
-        (ORDERED, 2, BY_ORDER, "a total time of 1.50 s. Every strategy had 1 task out of order."),
+        (ORDERED, 2, BY_ORDER, "a total time of 1.5 s. Every strategy had 1 task out of order."),
         (ORDERED, 1, BY_ORDER, "a total time of 2.5 s. No task was out of order."),
         (STREAM, 1, {}, "a p95 time to finish of 0.10 s. Every task started almost immediately"),
         (SIX, 3, {"deadline": 0.5}, "0% of the tasks done within 0.5 s."),
