@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 
 from labkit.base import checks
-from labkit.base.words import duration, plural
-from labkit.charts.comparisons.bar_table import Column, describe_columns, draw_table
+from labkit.base.words import plural
+from labkit.charts.comparisons.bar_table import describe_columns, draw_table
 from labkit.charts.comparisons.comparison_columns import column_of, measures_shown
 from labkit.charts.drawing.chart import Chart, Size
 from labkit.charts.drawing.colours import INK
@@ -73,7 +73,6 @@ def _draw(results: Comparison, ideals: list[float | None], target: Target) -> Su
     columns = [column_of(verdict, measure, ideals) for measure in measures]
     sentence = f"{verdict_text.text(verdict)} {describe_columns(results, columns)}"
     chart = framed(results, verdict_text.title(verdict), sentence, FROM_WORKERS, target)
-    _explain_marks(chart, columns)
     _note_chance(chart, verdict)
     return draw_table(chart, results, columns, _highlighted(verdict))
 
@@ -95,18 +94,6 @@ def _note_chance(chart: Chart, verdict: Verdict) -> None:
         )
     elif scaler_rivals(verdict):
         chart.footnote("A scaler's timing varies, so the lead may not hold in another run.", INK)
-
-
-def _explain_marks(chart: Chart, columns: Sequence[Column]) -> None:
-    entries = [entry for column in columns for entry in column.entries]
-    notes = []
-    if ideals := {duration(entry.ideal) for entry in entries if entry.ideal}:
-        value = f", {min(ideals)}" if len(ideals) == 1 else ""
-        notes.append(f"Dashed line: the ideal total time{value}.")
-    if any(entry.is_partial for entry in entries):
-        notes.append("Hollow bars: runs that left more tasks undone.")
-    if notes:
-        chart.footnote(" ".join(notes))
 
 
 def _ideals(results: Comparison, ideal: IdealTimes | None) -> list[float | None]:

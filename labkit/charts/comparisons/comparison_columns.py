@@ -34,14 +34,19 @@ def column_of(verdict: Verdict, measure: Measure, ideals: Sequence[float | None]
         return Column(f"{measure.heading} (higher is better)", entries, min_scale=1.0, is_share=True)
     if measure.quantity == "count":
         return Column(
-            measure.heading, entries, MIN_COUNT_SCALE * max(result.total for result in verdict.results)
+            measure.heading,
+            entries,
+            MIN_COUNT_SCALE * max(result.total for result in verdict.results),
+            unit="tasks",
         )
     if measure is TOTAL_TIME:
         for row, ideal in enumerate(ideals):
             if ideal and entries[row].length:
                 speed_up = verdict.results[row].facts.conditions.speed_up
                 entries[row] = entries[row]._replace(ideal=ideal * speed_up)
-    return Column("Cost in worker-seconds" if measure is WORKER_SECONDS else measure.heading, entries)
+    if measure is WORKER_SECONDS:
+        return Column("Cost in worker-seconds", entries)
+    return Column(measure.heading, entries, unit="seconds")
 
 
 def _entry(verdict: Verdict, measure: Measure, result: Result) -> Entry:
@@ -54,17 +59,22 @@ def _entry(verdict: Verdict, measure: Measure, result: Result) -> Entry:
         return Entry("unknown" if result.done else "none finished", color=GREY)
     text = measure.text(result)
     # Leaving tasks undone or ignoring their order is the easiest way to a short bar.
-    if measure is verdict.deciding and (reason := _why_ruled_out(verdict, result)):
-        return Entry(f"{text}, but {reason}", color=ALARM)
-    skipped_work = any(UNDONE.beats(other, result) for other in verdict.ranked)
-    if skipped_work and measure.quantity not in ("count", "share"):
-        return Entry(text, amount, GREY, is_partial=True)
+    if measure is verdict.deciding and (step := _ruled_out_by(verdict, result)):
+        return Entry(f"{text} (ruled out)", amount, GREY, lost_on=step.noun)
+    if measure.quantity not in ("count", "share") and _skipped_work(verdict, result):
+        return Entry(text, amount, GREY, lost_on=UNDONE.noun)
     return Entry(text, amount)
 
 
-def _why_ruled_out(verdict: Verdict, result: Result) -> str:
-    """Return on what the result lost before the deciding step, such as "7 left undone", or "" if it got that far."""
+def _skipped_work(verdict: Verdict, result: Result) -> bool:
+    """Return True if the result didn't win, and left more tasks undone than the best ones."""
+    best = verdict.winners or verdict.ranked
+    return not result.is_among(verdict.winners) and any(UNDONE.beats(other, result) for other in best)
+
+
+def _ruled_out_by(verdict: Verdict, result: Result) -> Measure | None:
+    """Return the step on which the result lost before the deciding one, or None if it got that far."""
     for step in verdict.measures[: verdict.measures.index(verdict.deciding)]:
         if result.total and not result.is_among(verdict.after(step)):
-            return f"{step.text(result)} {step.heading.lower()}"
-    return ""
+            return step
+    return None

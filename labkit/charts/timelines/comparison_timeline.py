@@ -15,7 +15,7 @@ from labkit.base.words import listed
 from labkit.charts.drawing.caller_axes import CallerAxes
 from labkit.charts.drawing.chart import DPI, LABEL_GAP, Chart, Panel, Style
 from labkit.charts.drawing.chart_input import with_names
-from labkit.charts.drawing.colours import ALARM, DONE, FAINT, GREY, MIDDLE, SERIES, SHADE, TROUBLE
+from labkit.charts.drawing.colours import ALARM, DONE, GREY, INK, MIDDLE, SERIES, STONE, TROUBLE
 from labkit.charts.drawing.comparison_frame import (
     FROM_WORKERS,
     TEXT_LINE,
@@ -34,7 +34,7 @@ from labkit.charts.drawing.text_metrics import names_in, shorten, width_of
 from labkit.charts.timelines import timeline_key, timeline_text
 from labkit.charts.timelines.team_marks import team_styles
 from labkit.charts.timelines.timeline_ink import density_note, is_dense
-from labkit.charts.timelines.timeline_labels import GROUND, TimelineLabels
+from labkit.charts.timelines.timeline_labels import TimelineLabels
 from labkit.charts.timelines.timeline_layout import Edges, even_rows, lane_counts
 from labkit.charts.timelines.timeline_rows import TimelineRows
 from labkit.charts.timelines.timeline_styles import (
@@ -55,11 +55,11 @@ from labkit.results.verdict_wording.circumstances import label_warning
 
 IN_ORDER = Style("in order", DONE)
 OVERTAKEN = Style("finished out of order", TROUBLE, "//")
-NEVER_FINISHED = Style("never finished", FAINT, "//", SHADE)
+INTERRUPTED = replace(STYLES["crashed"], colour=STONE)  # if its usual color means "out of order"
 MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
 MAX_TALL_SLOTS = 4  # a larger pool shares the height of this many
 MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
-MAX_WRAPPED_BANDS = 8  # for whose long names a full-size chart grows taller
+MAX_WRAPPED_BANDS = {False: 8, True: 6}  # for whose long names or labels a chart grows taller
 MAX_ROOMY_ROWS = 8  # so few have room for their names
 MAX_NAMED_ROWS = 32  # up to which a chart grows to name the workers, if their speeds differ
 ROW_GAP_SHARE = 0.12
@@ -68,7 +68,7 @@ LATE_SHARE = 0.8  # of a run; the mark of a later crash can reach beyond the end
 # All in inches
 ROW_HEIGHT = 0.42
 SLOT_HEIGHT = 0.3
-THIN_ROW = 10 / DPI  # rows only get thinner than this once they take more than ALL_ROWS together
+THIN_ROW = 0.17  # rows only get thinner than this once they take more than ALL_ROWS together
 ALL_ROWS = 7.0
 COMPACT_ROW = 8 / DPI  # the same two limits for a compact chart
 ALL_COMPACT_ROWS = 2.7
@@ -84,18 +84,25 @@ MAX_FAULT_LABEL = 5.0
 
 
 class _Band(NamedTuple):
-    """One strategy's part of the chart. Its vertical middle is its ``number``, and it is 1 high."""
+    """One strategy's part of the chart. It reaches from ``top`` down by ``height``, which averages 1."""
 
     number: int
     result: Result
     history: RunHistory
     bars: StyledSpans
     counts_order: bool
+    top: float = 0.0
+    height: float = 1.0
+
+    @property
+    def middle(self) -> float:
+        """Where its name and its label go."""
+        return self.top + self.height / 2
 
     @property
     def extent(self) -> Edges:
         """Its top and its bottom."""
-        return self.number - 0.5, self.number + 0.5
+        return self.top, self.top + self.height
 
     @property
     def speeds(self) -> dict[str, float]:
@@ -145,20 +152,24 @@ class _Band(NamedTuple):
         )
         return CROSS_ROOM if ends_in_crash else LABEL_GAP
 
-    def end_label(self, band_height: float) -> str:
-        """Return its total time and what went wrong, or only how many tasks are missing if it never ended."""
+    def end_label(self, inches: float) -> list[tuple[str, str]]:
+        """Return the lines after a band of this height, with their colors. A run that never ended has no time."""
         result = self.result
-        if not self.has_ended or not result.done:
-            return missing_label(result)
-        parts = [TOTAL_TIME.text(result)]
-        # Failed attempts can go on after the last task was finished, and then the band is longer than its time.
-        if not result.complete and not TOTAL_TIME.is_noise(result.makespan, self.history.end):
-            parts[0] = f"last done at {parts[0]}"
-        if self.counts_order:
-            parts[0] += f", {result.out_of_order:,} out of order"
+        lines = []
+        if self.has_ended and result.done:
+            time = TOTAL_TIME.text(result)
+            # Failed attempts can go on after the last task was finished, and then the band is longer than its time.
+            goes_on = not result.complete and not TOTAL_TIME.is_noise(result.makespan, self.history.end)
+            lines.append((f"last done at {time}" if goes_on else f"{time} total", INK))
         if not result.complete:
-            parts.append(missing_label(result))
-        return ("\n" if band_height >= TWO_LINES else ", ").join(parts)
+            lines.append((missing_label(result), ALARM))
+        if self.counts_order:
+            lines.append((f"{result.out_of_order:,} out of order", INK))
+        kept = 1 if inches >= 2 * TEXT_LINE else 0
+        if rest := lines[kept:]:
+            color = ALARM if any(color == ALARM for _, color in rest) else INK
+            lines[kept:] = [(", ".join(text for text, _ in rest), color)]
+        return lines
 
 
 def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
@@ -177,20 +188,26 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
     bands = []
     for number, (result, history) in enumerate(zip(comparison, histories, strict=True)):
         bars = styled_spans(history, _task_styles(comparison, result, palette), with_retries=True)
+        if comparison.focus == "order" and STYLES["crashed"] in bars:
+            bars[INTERRUPTED] = bars.pop(STYLES["crashed"])
         bands.append(_Band(number, result, history, bars, comparison.focus == "order"))
     end = max(0.001, _axis_end(bands, can_cut=not target.axes))
     dense = is_dense(histories, end)
     gap = COMPACT_BAND_GAP if target.compact else BAND_GAP
-    height, min_height = _band_heights(bands, gap, target)
-    if has_long_names(comparison) and not target.compact and len(bands) <= MAX_WRAPPED_BANDS:
-        min_height = max(min_height, TWO_LINES)
+    height, min_heights = _band_heights(bands, gap, target)
+    needs_two_lines = has_long_names(comparison) or comparison.focus == "order"
+    if needs_two_lines and len(bands) <= MAX_WRAPPED_BANDS[target.compact]:
+        min_heights = [max(min_height, TWO_LINES) for min_height in min_heights]
+    if target.axes:
+        min_heights = [max(min_heights)] * len(bands)
+    bands = _stacked(bands, min_heights)
 
     chart = _surface(comparison, histories, target)
     if not target.compact:
-        chart.footnote(_reading_note(bands, end, dense, min_height, target))
+        chart.footnote(_reading_note(bands, end, dense, max(min_heights), target))
     chart.key(_key(bands, palette, dense, target))
-    panels = _add_panels(chart, comparison, min_height, target)
-    chart.arrange(height * len(bands), min_height * len(bands))
+    panels = _add_panels(chart, comparison, bands, min(min_heights), target)
+    chart.arrange(sum(min_heights) * max(1.0, height / max(min_heights)), sum(min_heights))
     _draw(panels, bands, end, gap, dense)
     for panel in panels:
         left, right = panel.get_xlim()
@@ -198,6 +215,16 @@ def draw_bands(comparison: Comparison, target: Target) -> Surface:
         if not target.axes:
             panel.spines["bottom"].set_bounds(0, end)
     return chart
+
+
+def _stacked(bands: Sequence[_Band], heights: Sequence[float]) -> list[_Band]:
+    """Return the bands placed below each other, with heights in these proportions."""
+    stacked = []
+    top = -0.5
+    for band, height in zip(bands, heights, strict=True):
+        stacked.append(band._replace(top=top, height=height * len(heights) / sum(heights)))
+        top += stacked[-1].height
+    return stacked
 
 
 def _axis_end(bands: Sequence[_Band], can_cut: bool) -> float:
@@ -238,13 +265,15 @@ def _title(comparison: Comparison, histories: Sequence[RunHistory]) -> str:
     return f"{label_warning(comparison.results)} {title}".lstrip()
 
 
-def _add_panels(chart: Surface, comparison: Comparison, band_height: float, target: Target) -> list[Panel]:
+def _add_panels(
+    chart: Surface, comparison: Comparison, bands: Sequence[_Band], band_height: float, target: Target
+) -> list[Panel]:
     panels = chart.panels()
     for number, panel in enumerate(panels):
         if len(panels) == 1:
             panel.set_ylim(len(comparison) - 0.5, -0.5)
             names = row_names(comparison, band_height, compact=target.compact or bool(target.axes))
-            panel.name_rows(range(len(comparison)), names, linespacing=1.0)
+            panel.name_rows([band.middle for band in bands], names, linespacing=1.0)
         else:
             panel.set(ylim=(number + 0.5, number - 0.5), yticks=[])
             panel.head(one_line(comparison[number].name))
@@ -258,14 +287,14 @@ def _add_panels(chart: Surface, comparison: Comparison, band_height: float, targ
 
 
 def _row_count(bands: Sequence[_Band]) -> int:
-    """Return how many rows each band has room for, so that rows are equally tall."""
+    """Return how many rows the largest team has."""
     return max(len(band.history.rows) for band in bands)
 
 
-def _band_heights(bands: Sequence[_Band], gap: float, target: Target) -> tuple[float, float]:
-    """Return a band's height in inches if there is room, and the least height that keeps every worker visible."""
+def _band_heights(bands: Sequence[_Band], gap: float, target: Target) -> tuple[float, list[float]]:
+    """Return the tallest band's inches if there is room, and the least that keep each band's rows readable."""
     rows = _row_count(bands)
-    all_rows = rows * len(bands)
+    all_rows = max(1, sum(len(band.history.rows) for band in bands))
     lanes = min(MAX_TALL_SLOTS, max(max(lane_counts(band.history).values(), default=1) for band in bands))
     min_height = TWO_LINES if len(bands) <= MAX_TALL_BANDS[target.compact] else MIN_BAND_HEIGHT
     if target.compact:
@@ -274,9 +303,10 @@ def _band_heights(bands: Sequence[_Band], gap: float, target: Target) -> tuple[f
         min_row = TEXT_LINE + 1 / DPI
     else:
         min_row = max(MIN_ROW_HEIGHT, min(THIN_ROW * lanes, math.floor(ALL_ROWS / all_rows * DPI) / DPI))
+    min_heights = [min_height] * len(bands)
     if not target.format.figsize:
-        min_height = max(min_height, rows * min_row + gap + 1 / DPI)
-    return max(TWO_LINES, min_height, rows * max(ROW_HEIGHT, SLOT_HEIGHT * lanes)), min_height
+        min_heights = [max(min_height, len(band.history.rows) * min_row + gap + 1 / DPI) for band in bands]
+    return max(TWO_LINES, rows * max(ROW_HEIGHT, SLOT_HEIGHT * lanes)), min_heights
 
 
 # --- colors and key --------------------------------------------------------------------------
@@ -360,24 +390,26 @@ def _reading_note(bands: Sequence[_Band], end: float, dense: bool, band_height: 
 def _draw(panels: list[Panel], bands: Sequence[_Band], end: float, gap: float, dense: bool) -> None:
     """Draw the bands, ``gap`` inches apart. Any that is longer than ``end``, in real seconds, is cut there."""
     width = min(panel.inches[0] for panel in panels)
-    band_height = min(panel.inches[1] for panel in panels) * len(panels) / len(bands)
-    row_height, row_gap = _row_size((band_height - min(gap, band_height / 4)) / _row_count(bands), panels[0])
+    unit = min(panel.inches[1] for panel in panels) * len(panels) / len(bands)  # inches
+    gap = min(gap, unit / 4)
+    room = min((band.height * unit - gap) / max(1, len(band.workers)) for band in bands)
+    row_height, row_gap = _row_size(room, panels[0])
     name_width = max(width_of(label) for band in bands for label in band.worker_labels)
     has_names = row_height >= TEXT_LINE and width >= 3 * name_width
     left = name_width + 2 * LABEL_GAP if has_names else 0.0
     # The longest band and its label fill the width; a shorter one may have a longer label.
     per_inch = 0.0
     for band in bands:
-        label_width = max(width_of(line, bold=True) for line in band.end_label(band_height).splitlines())
+        label_width = max(
+            (width_of(line, bold=True) for line, _ in band.end_label(band.height * unit)), default=0.0
+        )
         room = max(width - left - band.label_gap(end) - label_width, width / 4)
         per_inch = max(per_inch, min(max(band.history.end, 0.001), end) / room)
     for band in bands:
         panel = panels[band.number % len(panels)]
         panel.set_xlim(-left * per_inch, (width - left) * per_inch)
-        half = (len(band.workers) * row_height - row_gap) / band_height / 2
-        rows = even_rows(
-            band.history, band.workers, band.number - half, row_height / band_height, row_gap / band_height
-        )
+        half = (len(band.workers) * row_height - row_gap) / unit / 2
+        rows = even_rows(band.history, band.workers, band.middle - half, row_height / unit, row_gap / unit)
         earlier = set(panel.get_children())
         timeline = TimelineRows(panel, band.history, rows, end)
         timeline.draw(band.bars, band.extent, with_stints=True, is_dense=dense)
@@ -386,7 +418,7 @@ def _draw(panels: list[Panel], bands: Sequence[_Band], end: float, gap: float, d
             TimelineLabels(timeline).write_numbers()
         if band.history.end > end:
             _cut(panel, band, set(panel.get_children()) - earlier, end)
-        _draw_end(panel, band, half, end, band.end_label(band_height))
+        _write_end(panel, band, end, band.end_label(band.height * unit))
         if has_names:
             for row, label in zip(rows.values(), band.worker_labels, strict=True):
                 panel.write(0, row.middle, label, right=-LABEL_GAP, ha="right", color=GREY)
@@ -425,20 +457,13 @@ def _cut(panel: Panel, band: _Band, artists: set[Artist], end: float) -> None:
             artist.remove()
         else:
             artist.set(clip_path=shown, clip_on=True)
-    mark_cut(panel, end, band.number, thickness=0.9)
+    mark_cut(panel, end, band.middle, thickness=0.9 * band.height)
 
 
-def _draw_end(panel: Panel, band: _Band, half_height: float, end: float, label: str) -> None:
-    """Write the band's end label. If its run never ended, the band goes on to the edge."""
+def _write_end(panel: Panel, band: _Band, end: float, lines: Sequence[tuple[str, str]]) -> None:
+    """Write the band's end label, of which the first line is bold."""
     x = min(band.history.end, end)
-    gap = band.label_gap(end)
-    if band.has_ended and band.result.done:
-        lines = label.splitlines()
-        for number, line in enumerate(lines):
-            up = ((len(lines) - 1) / 2 - number) * TEXT_LINE
-            style = {"color": ALARM} if number else {"weight": "bold"}
-            panel.write(x, band.number, line, gap, up, **style)
-        return
-    look = {**NEVER_FINISHED.patch_style(), "linewidth": 0}
-    panel.barh(band.number, panel.get_xlim()[1] - x, 2 * half_height, left=x, zorder=0, **look)
-    panel.write(x, band.number, label, gap, weight="bold", color=ALARM, bbox=GROUND)
+    for number, (line, color) in enumerate(lines):
+        up = ((len(lines) - 1) / 2 - number) * TEXT_LINE
+        weight = "normal" if number else "bold"
+        panel.write(x, band.middle, line, band.label_gap(end), up, color=color, weight=weight)

@@ -38,12 +38,12 @@ MARK_WIDTH = 0.05  # of a task that was handed over
 MIN_BAR_WIDTH = 0.01
 THINNEST_GAP = 0.006  # between two bars that are not drawn as one
 LOWEST_FOOTED_BAR = 0.28  # a lower bar is hatched all over, because a foot would be too thin for the pattern
+MIN_HATCHED_WIDTH = 0.15  # in a dense run or a low row, a pattern would turn a narrower one into a speck
 LOWEST_OUTLINED_BAR = 0.06  # an outline or a pattern would cover a lower bar
 
 # In points
-MIN_CROSS = 9.0
+MIN_CROSS = 7.0
 MAX_CROSS = 20.0
-CROSS_GROWTH = 45.0  # for each inch of a row's height
 
 
 class Handover(NamedTuple):
@@ -126,16 +126,17 @@ class TimelineRows:
         self._draw_closures()
 
     def draw_fault_line(self, time: float, extent: Edges) -> None:
-        """Draw a dashed line across all rows."""
-        self.panel.plot([time] * 2, extent, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
-        self.panel.plot([time] * 2, extent, zorder=3.5, **FAULT_LINE)
+        """Draw a dashed line across all rows, behind the tasks."""
+        self.panel.plot([time] * 2, extent, zorder=1, **FAULT_LINE)
         for name in self.rows:
             self._reserve(name, time, MARK_WIDTH)
 
     def draw_failing_period(self, start: float, stop: float, extent: Edges) -> None:
-        """Shade the period in which every attempt failed."""
+        """Outline the period in which every attempt failed."""
         top, bottom = extent
-        self.panel.add_patch(Rectangle((start, top), stop - start, bottom - top, zorder=0.7, **FAILING))
+        self.panel.add_patch(
+            Rectangle((start, top), stop - start, bottom - top, zorder=1, clip_on=False, **FAILING)
+        )
 
     def spots(self) -> dict[str, list[Spot]]:
         """Return by task where its bars can be clicked on; none if there are too many."""
@@ -222,22 +223,23 @@ class TimelineRows:
         every_bar = np.concatenate(list(boxes.values()))
         is_low = np.median(every_bar[:, 3] - every_bar[:, 2]) * self.scale < LOWEST_OUTLINED_BAR
         for style, separate in pool_thin_bars(self.panel, boxes, self.reach).items():
-            self._draw_bars(style, separate, is_outlined=not (is_dense or is_low), is_hatched=not is_low)
+            self._draw_bars(style, separate, is_dense, is_low)
         if is_dense or is_low:
             draw_dividers(self.panel, every_bar, self.reach, self.second)
 
-    def _draw_bars(self, style: Style, bars: Bars, is_outlined: bool, is_hatched: bool) -> None:
+    def _draw_bars(self, style: Style, bars: Bars, is_dense: bool, is_low: bool) -> None:
         # A task can fail instantly, and its bar must not disappear under the next one.
         is_failure = style in FAILURES
         min_width = 2 * MARK_WIDTH if is_failure else MIN_BAR_WIDTH
         bars = widened(bars, min_width * self.second, self.reach)
         look = {**style.patch_style(), "hatch": "", "edgecolor": style.edge or PAPER}
         look["zorder"] = 2.5 if is_failure else 2
-        if not is_outlined:
+        if is_dense or is_low:
             look["linewidth"] = 0.0
         draw_bars(self.panel, bars, **look)
-        if style.hatch and is_hatched:
-            feet = bars.copy()
+        min_hatched = MIN_HATCHED_WIDTH if is_dense or not self.has_room_for_text else 0.0
+        feet = bars[bars[:, 1] - bars[:, 0] >= min_hatched * self.second]
+        if style.hatch and not is_low and len(feet):
             feet[:, 2] = [self.hatch_top(top, bottom) for top, bottom in bars[:, 2:]]
             pattern = {"facecolor": "none", "hatch": style.hatch + style.hatch[0], "linewidth": 0}
             draw_bars(self.panel, feet, **style.patch_style() | pattern, zorder=look["zorder"])
@@ -315,7 +317,8 @@ class TimelineRows:
             self._reserve(name, at, size / 72)
 
     def _cross_size(self, row: WorkerRow) -> float:
-        return min(MAX_CROSS, MIN_CROSS + CROSS_GROWTH * row.height * self.scale)
+        """Return the points of a mark that stays within its row, unless that would make it too small to see."""
+        return min(MAX_CROSS, max(MIN_CROSS, row.height * self.scale * 72))
 
     def _cross(self, x: float, y: float, size: float) -> None:
         self.panel.plot(x, y, markersize=size, zorder=5, clip_on=False, **CROSS)

@@ -54,8 +54,8 @@ PAUSED: dict[str, Any] = {
     "hatch": "||",
     "linewidth": 0,
 }
-# The period of the fault "fail"
-FAILING: dict[str, Any] = {"facecolor": (FAILED, 0.2), "edgecolor": FAILED, "linewidth": 1}
+# The period of the fault "fail". It has no fill, against which the failed attempts would be hard to see.
+FAILING: dict[str, Any] = {"facecolor": "none", "edgecolor": INK, "linewidth": 1.2}
 FAILING_LABEL = "every task fails"
 FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
 # The mark of a crash, or of a client that disconnected unexpectedly

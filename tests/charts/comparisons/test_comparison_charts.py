@@ -83,8 +83,8 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
         max_height = 660 if len(chart.axes) > 6 else 560  # with two tiers of panels, or one
         if comparison[0].workers > 16:
             max_height = 760  # so that every worker's row stays visible
-    elif tab == "Timeline" and comparison[0].workers > 16:
-        max_height = 660  # so that every worker's row stays visible
+    elif tab == "Timeline" and not compact and sum(result.workers for result in comparison) > 16:
+        max_height = 920  # so that every worker's row stays readable
     if tab == "Waits":
         max_height = 420 if compact else 800  # each of the two classes has a panel with every strategy's name
     assert round(chart.get_figheight() * CSS_PIXELS) <= max_height
@@ -113,7 +113,7 @@ def test_every_chart_names_the_workload_and_its_source():
 def test_a_band_of_the_timeline_is_as_long_as_its_label_says():
     late = simulated("late", workload(1.0, 1.0), 1, head_start=5.0)
     chart = charts.timeline(Comparison((late,)))
-    assert "2.0 s" in words(chart)
+    assert "2.0 s total" in words(chart)
     bars = [bars for bars in chart.axes[0].collections if isinstance(bars, PolyCollection)]
     assert max(path.vertices[:, 0].max() for row in bars for path in row.get_paths()) == pytest.approx(2.0)
 
@@ -124,8 +124,8 @@ def test_an_incomplete_run_gets_no_star_and_is_marked_in_every_chart():
     assert [text for text in words(chart) if "★" in text] == ["★ prefetch 1"]
     assert "worker-1 was killed after 1.0 s" in all_text(chart)
     timeline = words(charts.timeline(comparison))
-    assert {"10 lost", "6.0 s", "5 stranded"} <= set(timeline)
-    assert "4.0 s" not in timeline
+    assert {"10 lost", "6.0 s total", "5 stranded"} <= set(timeline)
+    assert "4.0 s total" not in timeline
     drawers = charts.comparison_charts(comparison, compact=True)
     text = all_text(drawers["Worker load"]())
     assert "auto-ack (10 lost)" in text and "queue per worker (5 stranded)" in text

@@ -11,7 +11,8 @@ from support.results.generated_comparisons import SIZES, generated
 from support.results.simulated_runs import simulated, took, workload
 
 from labkit import charts
-from labkit.charts.comparisons.bar_table import WINNER_BAR
+from labkit.charts.comparisons.bar_table import WINNER_BAR, Column, Entry, draw_table
+from labkit.charts.drawing.target import render
 from labkit.results.comparisons.comparison import Comparison
 
 pytestmark = pytest.mark.quick
@@ -33,6 +34,10 @@ def labels(panel):
 
 def lengths(panel):
     return [bar.get_width() for bar in panel.patches]
+
+
+def hollow(panel):
+    return [bar.get_linestyle() != "solid" for bar in panel.patches]
 
 
 def highlighted(panel):
@@ -83,10 +88,11 @@ def test_an_outliers_bar_is_cut_and_keeps_its_number():
     assert [line.get_ydata()[0] for line in panel.lines if line.get_marker() == ">"] == [2]
 
 
-def test_a_run_that_left_tasks_undone_has_no_bar_for_the_deciding_time():
+def test_a_run_that_left_tasks_undone_has_a_hollow_bar_for_the_deciding_time():
     lossy, fast, slow = took(1.0, 2.0, 3.0)
     times, undone = charts.comparison(Comparison((replace(lossy, done=4, lost=2), fast, slow))).axes
-    assert lengths(times) == pytest.approx([0, 2, 3])
+    assert lengths(times) == pytest.approx([1, 2, 3])
+    assert hollow(times) == [True, False, False]
     assert labels(undone) == ["2 lost", "0", "0"]
 
 
@@ -99,11 +105,7 @@ def test_runs_that_left_the_same_number_of_tasks_undone_keep_their_bars():
 def test_undone_tasks_come_first_if_they_decide_and_their_runs_times_are_hollow():
     chart = charts.comparison(simulated_runs.crash())
     assert labels(chart.axes[0]) == ["10 lost", "0", "5 stranded"]
-    assert [bar.get_linestyle() != "solid" for bar in panels(chart)["Total time"].patches] == [
-        True,
-        False,
-        True,
-    ]
+    assert hollow(panels(chart)["Total time"]) == [True, False, True]
 
 
 def test_with_a_deadline_the_winner_has_the_longest_bar_on_a_scale_to_100_percent():
@@ -170,3 +172,54 @@ def test_long_names_are_wrapped_and_not_cut(tab):
     chart = charts.comparison_charts(Comparison(tuple(results)))[tab]()
     assert all(name in all_text(chart) for name in names)
     assert text_problems(chart) == []
+
+
+def table(*columns):
+    comparison = took(2.0, 3.0)
+    return render(
+        lambda target: draw_table(target.chart("Title", "", (8.75, 3.125)), comparison, columns, [])
+    )
+
+
+def seconds(heading, *times):
+    return Column(heading, [Entry(f"{time} s", time) for time in times], unit="seconds")
+
+
+def test_columns_with_the_same_unit_share_a_scale():
+    chart = table(seconds("First", 3.8, 12.1), seconds("Second", 6.2, 3.1))
+    scales = [
+        bar.get_window_extent().width / bar.get_width() for panel in chart.axes for bar in panel.patches
+    ]
+    assert scales == pytest.approx([scales[0]] * 4)
+    assert text_problems(chart) == []
+
+
+def test_a_column_that_would_flatten_the_first_one_keeps_only_its_numbers():
+    first, second = table(seconds("First", 0.1, 0.3), seconds("Second", 20, 30)).axes
+    assert first.get_xlim()[1] < 0.6
+    assert lengths(second) == [0, 0]
+    assert labels(second) == ["20 s", "30 s"]
+
+
+@pytest.mark.parametrize("fillers", [0, 8])
+def test_hollow_bars_are_explained_only_if_their_column_fits(fillers):
+    last = Column("Last", [Entry("1", 1, lost_on="order"), Entry("2", 2)])
+    chart = table(*[seconds("Unbreakable", 1, 2)] * fillers, last)
+    assert ("Hollow" in all_text(chart)) == ("Last" in panels(chart)) == (not fillers)
+
+
+def test_with_a_deadline_a_winner_that_left_tasks_undone_has_no_hollow_bar():
+    lossy = simulated("lossy", workload(*[1.0] * 6), 6, lost=1)
+    comparison = Comparison((lossy, simulated("slow", workload(*[1.0] * 6), 1))).with_goal(deadline=1.5)
+    assert [result.name for result in comparison.verdict.winners] == ["lossy"]
+    chart = charts.comparison(comparison)
+    assert not any(hollow(panels(chart)["Cost in worker-seconds"]))
+
+
+def test_long_names_break_after_their_first_comma():
+    names = ["prefetch 1, requeue on error, quorum", "prefetch 1, retry after 0.5 s, 4 attempts"]
+    results = [
+        replace(result, name=name, done_twice=1) for result, name in zip(took(2, 3), names, strict=True)
+    ]
+    shown = charts.comparison(Comparison(tuple(results)), compact=True).axes[0].get_yticklabels()
+    assert [name.get_text().split("\n")[0] for name in shown] == ["★ prefetch 1,", "prefetch 1,"]

@@ -1,6 +1,7 @@
 """A run's timeline and a comparison's draw the record, keep every worker visible, and cover nothing."""
 
 import re
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -17,6 +18,7 @@ from labkit.charts.drawing.comparison_frame import as_comparison
 from labkit.charts.timelines.timeline_ink import DIVIDER
 from labkit.compare import Fault, simulate
 from labkit.ledger import Kind, Ledger
+from labkit.results.comparisons.comparison import Comparison
 
 FINISHED = (colours.DONE, colours.REDELIVERED, *colours.SERIES)
 MIN_ROW_PIXELS = 3
@@ -159,7 +161,7 @@ def test_one_slow_strategy_is_cut_off_and_keeps_its_time():
     (panel,) = chart.axes
     (arrow,) = (line for line in panel.lines if line.get_marker() == ">")
     assert 5 < arrow.get_xdata()[0] < panel.get_xlim()[1] < 12
-    assert "40 s" in words(chart)
+    assert "40 s total" in words(chart)
     assert text_problems(chart) == []
     chart.canvas.draw()
     pixels = np.asarray(chart.canvas.buffer_rgba())[::-1, round(arrow.get_window_extent().x1) + 2 :, :3]
@@ -181,9 +183,57 @@ def test_a_comparison_shows_failures_retries_dead_letters_and_the_outage(lab):
     failed = {attempt.task_id for attempt in retries.facts.attempts if attempt.how == "failed"}
     assert len(boxes(panel, [colours.REDELIVERED])) == len(failed)
     assert [period.get_width() for period in panel.patches] == pytest.approx([0.6, 0.6])
+    assert not any(period.get_facecolor()[3] for period in panel.patches)
     assert text_problems(chart) == []
     (period,) = charts.backlog(comparison).axes[0].patches
     assert period.get_width() == pytest.approx(0.6)
     assert f"{gives_up.dead_lettered} never finished" in words(
         charts.comparison_charts(comparison)["Waits"]()
     )
+
+
+def teams(*sizes):
+    jobs = simulated_runs.workload(*[1.0] * 16)
+    return as_comparison([simulated_runs.simulated(f"team {n}", jobs, size) for n, size in enumerate(sizes)])
+
+
+def test_rows_stay_readable_with_six_strategies_of_eight_workers():
+    (panel,) = charts.timeline(teams(*[8] * 6)).axes
+    bars = boxes(panel, FINISHED)
+    assert (bars[:, 3] - bars[:, 2]).min() * panel.inches[1] / 6 > 0.11
+
+
+def test_a_small_team_gets_a_lower_band_with_rows_of_the_same_height():
+    (panel,) = charts.timeline(teams(4, 16)).axes
+    bars = boxes(panel, FINISHED)
+    assert np.ptp(bars[:, 3] - bars[:, 2]) < 1e-6
+    assert len(set(bars[:, 2])) == 20
+    assert np.diff(np.unique(bars[:, 2])).max() < 3 * (bars[0, 3] - bars[0, 2])
+    assert bars[:, 2].min() < -0.4
+
+
+def test_marks_hide_no_tasks_and_an_incomplete_run_has_only_a_label():
+    faults = [Fault("kill", after=1.5), Fault("join", after=2.5)]
+    comparison = simulate(["prefetch", "round-robin"], [tasks.timed(0.4)] * 80, 8, faults=faults)
+    first, second = comparison
+    (panel,) = charts.timeline(Comparison((first, replace(second, done=79, lost=1))).with_goal("order")).axes
+    assert not panel.patches
+    row = np.diff(np.unique(boxes(panel, FINISHED)[:, 2])).min() * panel.inches[1] / 2 * 72
+    crosses = [line.get_markersize() for line in panel.lines if line.get_marker() == "X"]
+    assert len(crosses) == 2 and max(crosses) <= row + 0.01
+    assert [line.get_zorder() < 1.9 for line in panel.lines if line.is_dashed()] == [True, True]
+    assert len(boxes(panel, [colours.STONE])) > 0, "interrupted tasks don't look like those out of order"
+
+
+def test_a_requeue_loop_that_outlasts_every_other_task_is_cut_off():
+    events = [(0.0, Kind.CONNECTED, None, "Ada", "manual")]
+    events += [(0.0, Kind.PUBLISHED, task, None, None) for task in ("good", "poison")]
+    for second in range(30):
+        task, ending = ("poison", [Kind.FAILED]) if second else ("good", [Kind.FINISHED, Kind.ACKED])
+        events += [(float(second), kind, task, "Ada", None) for kind in (Kind.DELIVERED, Kind.STARTED)]
+        events += [(second + 1.0, kind, task, "Ada", None) for kind in ending]
+    comparison = as_comparison([Ledger.from_events(events), Ledger.from_events(events)])
+    assert [result.failed_attempts for result in comparison] == [29, 29]
+    (panel,) = charts.timeline(comparison).axes
+    cuts = [line.get_xdata()[0] for line in panel.lines if line.get_marker() == ">"]
+    assert cuts == pytest.approx([1.75, 1.75])
