@@ -219,7 +219,8 @@ def test_with_a_deadline_a_winner_that_left_tasks_undone_has_no_hollow_bar():
 def test_long_names_break_after_their_first_comma():
     names = ["prefetch 1, requeue on error, quorum", "prefetch 1, retry after 0.5 s, 4 attempts"]
     results = [
-        replace(result, name=name, done_twice=1) for result, name in zip(took(2, 3), names, strict=True)
+        replace(result, name=name, done=5, lost=1, done_twice=1)
+        for result, name in zip(took(2, 3), names, strict=True)
     ]
     shown = charts.comparison(Comparison(tuple(results)), compact=True).axes[0].get_yticklabels()
     assert [name.get_text().split("\n")[0] for name in shown] == ["★ prefetch 1,", "prefetch 1,"]

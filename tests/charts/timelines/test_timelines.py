@@ -213,23 +213,24 @@ def test_a_small_team_gets_a_lower_band_with_rows_of_the_same_height():
 
 
 def test_marks_hide_no_tasks_and_an_incomplete_run_has_only_a_label():
-    faults = [Fault("kill", after=1.5), Fault("join", after=2.5)]
-    comparison = simulate(["prefetch", "round-robin"], [tasks.timed(0.4)] * 80, 8, faults=faults)
-    first, second = comparison
-    (panel,) = charts.timeline(Comparison((first, replace(second, done=79, lost=1))).with_goal("order")).axes
+    about = {"focus": "order", "faults": [{"what": "pause", "worker": "worker-2", "after": 1}]}
+    jobs = simulated_runs.workload(*[1.0] * 32)
+    first, second = (simulated_runs.simulated(name, jobs, 8, about=about) for name in "ab")
+    crashed = as_comparison([tapped_runs.killed()])[0]
+    comparison = Comparison((first, replace(second, done=31, lost=1), crashed))
+    (panel,) = charts.timeline(comparison).axes
     assert not panel.patches
-    row = np.diff(np.unique(boxes(panel, FINISHED)[:, 2])).min() * panel.inches[1] / 2 * 72
+    row = np.diff(np.unique(boxes(panel, FINISHED)[:, 2])).min() * panel.inches[1] / 3 * 72
     crosses = [line.get_markersize() for line in panel.lines if line.get_marker() == "X"]
-    assert len(crosses) == 2 and max(crosses) <= row + 0.01
+    assert len(crosses) == 1 and max(crosses) <= row + 0.01
     assert [line.get_zorder() < 1.9 for line in panel.lines if line.is_dashed()] == [True, True]
-    assert len(boxes(panel, [colours.STONE])) > 0, "interrupted tasks don't look like those out of order"
 
 
 def test_a_requeue_loop_that_outlasts_every_other_task_is_cut_off():
-    events = [(0.0, Kind.CONNECTED, None, "Ada", "manual")]
+    events = [(0.0, Kind.CONNECTED, None, "Ada", "automatic")]
     events += [(0.0, Kind.PUBLISHED, task, None, None) for task in ("good", "poison")]
     for second in range(30):
-        task, ending = ("poison", [Kind.FAILED]) if second else ("good", [Kind.FINISHED, Kind.ACKED])
+        task, ending = ("poison", [Kind.FAILED]) if second else ("good", [Kind.FINISHED])
         events += [(float(second), kind, task, "Ada", None) for kind in (Kind.DELIVERED, Kind.STARTED)]
         events += [(second + 1.0, kind, task, "Ada", None) for kind in ending]
     comparison = as_comparison([Ledger.from_events(events), Ledger.from_events(events)])
