@@ -240,7 +240,7 @@ class TimelineRows:
         min_hatched = MIN_HATCHED_WIDTH if is_dense or not self.has_room_for_text else 0.0
         feet = bars[bars[:, 1] - bars[:, 0] >= min_hatched * self.second]
         if style.hatch and not is_low and len(feet):
-            feet[:, 2] = [self.hatch_top(top, bottom) for top, bottom in bars[:, 2:]]
+            feet[:, 2] = [self.hatch_top(top, bottom) for top, bottom in feet[:, 2:]]
             pattern = {"facecolor": "none", "hatch": style.hatch + style.hatch[0], "linewidth": 0}
             draw_bars(self.panel, feet, **style.patch_style() | pattern, zorder=look["zorder"])
 
