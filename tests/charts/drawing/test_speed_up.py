@@ -42,7 +42,7 @@ def test_the_charts_of_a_comparison_are_converted():
     verdict, timeline, load, *rest = (draw() for draw in charts.comparison_charts(comparison, True).values())
     for chart in (verdict, timeline, load, *rest):
         assert "3,600×" in " ".join(words(chart))
-    assert words(verdict).count("6.0 h") == words(timeline).count("6.0 h") == 2
+    assert words(verdict).count("6.0 h") == words(timeline).count("6.0 h total") == 2
     assert ticks(timeline)["4 h"] == ticks(load)["4 h"] == pytest.approx(4)
 
 
