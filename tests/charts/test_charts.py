@@ -460,11 +460,13 @@ def test_bars_differ_by_their_hatches_as_well_as_by_colour():
     for styles in (LOADS, SPANS):
         coloured = {(style.colour, style.hatch) for style in styles.values()}
         # For clients outside the lab, acknowledged tasks look like done ones, rejected and delayed tasks like failed
-        # ones, and waiting tasks like held ones.
-        assert len(coloured) == len(styles) - (4 if styles is SPANS else 0)
+        # ones, and waiting tasks like held ones. A retry looks like a redelivery, and only thickness sets dead-lettered
+        # tasks apart from those that were handed over.
+        assert len(coloured) == len(styles) - (6 if styles is SPANS else 0)
         strong = [style for style in styles.values() if not style.edge and not style.thin]
         assert {style.colour for style in strong} <= {
-            colours.NEUTRAL, colours.GREEN, colours.ORANGE, colours.VERMILLION, colours.PURPLE, colours.VIOLET
+            colours.NEUTRAL, colours.GREEN, colours.ORANGE, colours.VERMILLION, colours.PURPLE, colours.VIOLET,
+            colours.INK,
         }  # fmt: skip
     assert len({style.hatch for style in LOADS.values()}) == len(LOADS)
 

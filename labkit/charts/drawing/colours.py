@@ -95,6 +95,8 @@ def palette_for(axes: Axes, text_color: Any) -> dict[str, str]:
 
 def ink_on(colour: str) -> str:
     """Return the colour of text on this colour."""
+    if colour == INK:
+        return PAPER
     if colour in (BLUE, VERMILLION, VIOLET, STONE, NEUTRAL, SERIES[0], SERIES[3], SERIES[4]):
         return CHALK
     return COAL if colour in (ORANGE, SKY, GREEN, PURPLE, MIDDLE, *SERIES) else INK

@@ -153,7 +153,7 @@ def _by_focus(plan: Findings) -> str:
         in_order = f"With {team}, {best.name} keeps every key's tasks in order"
         keepers = [option for option in contenders(plan.options, "order") if option is not best]
         return (
-            f"{in_order}, and {_names(keepers)} can't clearly beat its total time."
+            f"{in_order}, and {_names(keepers)} can't clearly beat it on {measure.noun}."
             if keepers
             else f"{in_order}."
         )

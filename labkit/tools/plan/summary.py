@@ -81,7 +81,11 @@ def _strategy_table(plan: Findings, options: Sequence[StrategyOption]) -> str:
         columns[heading] = [duration(option.compared.waited_at_target) for option in options]
     if plan.target is not None:
         columns["Workers for the target"] = [fewest_text(option) for option in options]
-    heads = [textwrap.fill(heading, HEADING_WIDTH) for heading in columns]
+    # A group's name follows a comma, and gets the second line.
+    heads = [
+        heading.replace(", ", ",\n", 1) if ", " in heading else textwrap.fill(heading, HEADING_WIDTH)
+        for heading in columns
+    ]
     lines = zip(*columns.values(), strict=True)
     table = text_table(lines, heads, left=1)
     if len(options) == len(plan.options):
