@@ -163,7 +163,7 @@ def test_each_strategy_can_have_its_own_workers(lab):
     assert len(one.bursts) == 2
     burst = 3 * 2 * SECONDS_PER_DOT  # the work in one
     assert min(one.bursts) >= 0.99 * burst and min(quick.bursts) >= 0.99 * burst / 4
-    table = str(Comparison((one, three, quick)))
+    table = Comparison((one, three, quick)).table()
     assert "\nWorkers " in table and "\nTime per burst " in table
 
 

@@ -197,6 +197,15 @@ def test_a_requeue_loop_ends_once_everything_else_is_done(lab):
     assert (limited.done, of_loop(limited), failures(limited).total()) == (9, DeliveryLimitReached(1), 9)
 
 
+def test_a_strategy_that_loops_forever_loses_to_one_that_ends(lab):
+    policies = ["prefetch=10,on_error=requeue", "prefetch=1,on_error=dead-letter"]
+    comparison = lab.compare(policies, [1] * 20, fail_once=0.1, fail_always=0.05, loads=False)
+    table = comparison.to_dataframe()
+    assert table[["looping", "missing", "winner"]].to_numpy().tolist() == [[1, 1, False], [0, 3, True]]
+    assert comparison.verdict.price is None
+    assert comparison.with_goal(deadline=60).winners[0].name == comparison[1].name
+
+
 def test_the_end_of_a_loop_does_not_wait_for_the_broker_s_counts_to_settle(lab):
     (result,) = lab.compare(REQUEUE, [10] * 2, fail_always=0.5)
     assert requeue_loops.MIN_ROUNDS <= failures(result).total() < 15

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from labkit.charts.comparisons.bar_table import Column, Entry
 from labkit.charts.drawing.colours import ALARM, GREY
 from labkit.charts.drawing.comparison_frame import missing_label
-from labkit.results.ranking.measures import DUPLICATES, TOTAL_TIME, UNDONE, WORKER_SECONDS, Measure
+from labkit.results.ranking.measures import DUPLICATES, LOOPING, TOTAL_TIME, UNDONE, WORKER_SECONDS, Measure
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.verdict import Verdict
 
@@ -17,7 +17,8 @@ def measures_shown(verdict: Verdict) -> list[Measure]:
     measures = [verdict.deciding]
     if verdict.incomplete or verdict.focus == "safety":
         measures.append(UNDONE)
-    measures += [measure for measure in verdict.measures if measure is not UNDONE]
+    # The undone tasks' labels count the looping ones.
+    measures += [measure for measure in verdict.measures if measure not in (UNDONE, LOOPING)]
     if any(result.done_twice for result in verdict.results):
         measures.append(DUPLICATES)
     if verdict.teams_differ:
@@ -61,6 +62,8 @@ def _entry(verdict: Verdict, measure: Measure, result: Result) -> Entry:
     # Leaving tasks undone or ignoring their order is the easiest way to a short bar.
     if measure is verdict.deciding and (step := _ruled_out_by(verdict, result)):
         return Entry(f"{text} (ruled out)", amount, GREY, lost_on=step.noun)
+    if measure.quantity != "count" and result.looping and not result.is_among(verdict.winners):
+        return Entry(text, amount, GREY, lost_on=LOOPING.noun)
     if measure.quantity not in ("count", "share") and _skipped_work(verdict, result):
         return Entry(text, amount, GREY, lost_on=UNDONE.noun)
     return Entry(text, amount)

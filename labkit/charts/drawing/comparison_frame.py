@@ -116,7 +116,8 @@ def missing_label(result: Result) -> str:
     reasons = {
         "lost": result.lost,
         "dead-lettered": result.dead_lettered,
-        "stranded": result.stranded,
+        "looping": result.looping,
+        "stranded": result.stranded - result.looping,
         "unknown": result.facts.counts.handed_over,
     }
     if sum(reasons.values()) != result.missing:

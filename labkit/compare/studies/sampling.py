@@ -35,6 +35,7 @@ NEVER_IN_THE_MODEL = (
     "missing",
     "dead_lettered",
     "failed_attempts",
+    "looping",
 )
 
 

@@ -26,7 +26,9 @@ DTYPES = {
     **dict.fromkeys(
         ("done", "published", "workers", "redelivered", "done_twice", "lost", "stranded"), "int64"
     ),
-    **dict.fromkeys(("peak_workers", "interrupted", "missing", "dead_lettered", "failed_attempts"), "int64"),
+    **dict.fromkeys(
+        ("peak_workers", "interrupted", "missing", "dead_lettered", "failed_attempts", "looping"), "int64"
+    ),
     **dict.fromkeys(("winner", "simulated"), "bool"),
     "out_of_order": "Int64",
 }
@@ -78,8 +80,9 @@ def columns_of(verdict: Verdict, title: str = "") -> Columns:
     columns["missing"] = lambda result: result.missing
     columns["dead_lettered"] = lambda result: result.dead_lettered
     columns["failed_attempts"] = lambda result: result.failed_attempts
+    columns["looping"] = lambda result: result.looping
     if verdict.deadline is not None:
-        columns["on_time_share"] = verdict.measures[0].amount
+        columns["on_time_share"] = verdict.measures[-1].amount
     return columns
 
 

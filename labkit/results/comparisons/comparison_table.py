@@ -12,6 +12,7 @@ from labkit.results.ranking.measures import (
     FINISH_95,
     FINISH_MEAN,
     LONGEST_WAIT,
+    LOOPING,
     WORKER_SECONDS,
     Measure,
     task_measure,
@@ -100,6 +101,9 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             lambda result: result.stranded,
             "tasks that were still in a queue, or held unacknowledged by a worker, when the run ended",
         )
+    if any(result.looping for result in results):
+        meaning = "stranded tasks that kept failing and being requeued, until the lab ended the run"
+        yield _count(LOOPING.heading, lambda result: result.looping, meaning)
     if any(result.facts.counts.handed_over for result in results):
         yield _count(
             "Unknown",
@@ -107,7 +111,7 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             "tasks that left their queue without the lab ever seeing a worker process them",
         )
     if verdict.deadline is not None:
-        share = verdict.measures[0]
+        share = verdict.measures[-1]
         meaning = "the share of these tasks that finished within this time of being published"
         yield _Metric(share.heading, share.amount, share.text, meaning)
     # If the lab only guessed the goal, the user may care about the order after all.

@@ -197,6 +197,8 @@ LONGEST_WAIT = task_measure("longest", "wait")
 FINISH_MEAN = task_measure("mean", "finish")
 FINISH_95 = task_measure("p95", "finish")
 UNDONE = _count("Left undone", lambda result: result.missing, noise=0.0)
+# One such task is as bad as many, because the run never ends.
+LOOPING = _count("In a requeue loop", lambda result: result.looping, noise=math.inf)
 OUT_OF_ORDER = _count("Out of order", lambda result: result.out_of_order, noise=2.0)
 # The same fault hits every run at the same moment, so these counts vary less than those of tasks out of order.
 DUPLICATES = _count("Done twice", lambda result: result.done_twice, noise=1.0)

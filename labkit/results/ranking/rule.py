@@ -12,14 +12,16 @@ def steps_of(
     results: Sequence[Result], focus: str, favored: Group | None, deadline: float | None
 ) -> list[Measure]:
     """Return the measures of a goal. Each one decides only between the results that tie on those before it."""
+    # The numbers of a run that would never end only show when the lab stopped it.
+    ends = [measures.LOOPING] if any(result.looping for result in results) else []
     if deadline is not None:
         # An undone task counts as late.
-        return [measures.late_share(deadline, favored)]
+        return [*ends, measures.late_share(deadline, favored)]
     number = measures.TOTAL_TIME
     if favored is not None or focus == "finish" or any(result.arrives for result in results):
         number = finish_measure(results, favored)
     harm = {"order": [measures.OUT_OF_ORDER], "safety": [measures.DUPLICATES]}.get(focus, [])
-    return [measures.UNDONE, *harm, number]
+    return [*ends, measures.UNDONE, *harm, number]
 
 
 def finish_measure(results: Sequence[Result], group: Group | None) -> Measure:

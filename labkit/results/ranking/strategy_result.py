@@ -1,11 +1,14 @@
 """Measure how one strategy did a workload."""
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import cached_property
 from operator import attrgetter
 from typing import Any
 
+from labkit.ledger import Kind, Outcome
+from labkit.ledger.lab_actions import Action
 from labkit.ledger.routing import DROPPING_SETTINGS
 from labkit.results.explanation.account import ending_of
 from labkit.results.one_run.run import Run
@@ -174,6 +177,18 @@ class Result:
     def failed_attempts(self) -> int:
         """How many times a task failed with an error. One task can count several times."""
         return 0 if self.facts.conditions.simulated else self.facts.failed_attempts
+
+    @cached_property
+    def looping(self) -> int:
+        """The number of stranded tasks that kept failing and being requeued, until the lab ended the run."""
+        if not self.stranded or not any(
+            action.what is Action.END_LOOP for action in self.facts.ledger.actions
+        ):
+            return 0
+        ledger = self.facts.ledger
+        failures = Counter(event.task_id for event in ledger.events({Kind.FAILED}))
+        unfinished = [*ledger.task_ids(Outcome.WAITING), *ledger.task_ids(Outcome.IN_FLIGHT)]
+        return sum(failures[task_id] > 1 for task_id in unfinished)
 
     @property
     def complete(self) -> bool:

@@ -6,7 +6,7 @@ from functools import cached_property
 from labkit.results.ranking import doubts, rule
 from labkit.results.ranking.doubts import Doubt
 from labkit.results.ranking.focus import focus_of, groups_of, requested_deadline
-from labkit.results.ranking.measures import Measure
+from labkit.results.ranking.measures import LOOPING, Measure
 from labkit.results.ranking.price import Price, largest_price
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.unseen_work import is_rankable
@@ -84,7 +84,7 @@ class Verdict:
     @cached_property
     def price(self) -> Price | None:
         """The measure on which a winner falls furthest behind another strategy, or None if there is none."""
-        return largest_price(self.winners, self.ranked, self.groups)
+        return largest_price(self.winners, rule.leaders(LOOPING, self.ranked), self.groups)
 
     @property
     def teams_differ(self) -> bool:

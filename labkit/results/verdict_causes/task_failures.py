@@ -5,8 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from labkit.base.words import called, plural
-from labkit.ledger import Kind, Outcome
-from labkit.ledger.lab_actions import Action
+from labkit.ledger import Kind
 from labkit.results.explanation.trails import Removal, removals_of
 from labkit.results.explanation.wording import as_plain_text
 from labkit.results.finding import Finding
@@ -84,19 +83,11 @@ def of_errors(results: Sequence[Result]) -> HandlerError | None:
 
 def of_loop(result: Result) -> RequeueLoop | DeliveryLimitReached | None:
     """Return how a requeue loop left this run's tasks undone, or None if there was no such loop."""
-    if result.facts.conditions.simulated:
+    if result.looping:
+        return RequeueLoop(result.looping, result.stranded - result.looping)
+    if not result.failed_attempts:
         return None
-    ledger = result.facts.ledger
-    failed = {event.task_id for event in ledger.events({Kind.FAILED})}
-    requeues = Counter(
-        event.task_id or "" for event in ledger.events({Kind.REQUEUED}) if event.task_id in failed
-    )
-    if not requeues:
-        return None
-    if any(action.what is Action.END_LOOP for action in ledger.actions):
-        unfinished = {*ledger.task_ids(Outcome.WAITING), *ledger.task_ids(Outcome.IN_FLIGHT)}
-        looping = {task_id for task_id in unfinished if requeues[task_id] > 1}
-        return RequeueLoop(len(looping), len(unfinished - looping)) if looping else None
+    failed = {event.task_id for event in result.facts.ledger.events({Kind.FAILED})}
     dropped = removals_of(result.facts).get(Removal.DELIVERY_LIMIT, [])
-    count = sum(trail.task_id in requeues for trail in dropped)
+    count = sum(trail.task_id in failed for trail in dropped)
     return DeliveryLimitReached(count) if count else None

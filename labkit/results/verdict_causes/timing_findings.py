@@ -252,7 +252,8 @@ class LateRetry(Finding):
 
     def text(self) -> str:
         how_often = {1: "once", 2: "twice"}.get(self.failures, f"{self.failures:,} times")
-        return f"task {one_line(self.task)} failed {how_often}, and waited {duration(self.seconds)} to be retried"
+        waited = f"{'a total of ' if self.failures > 1 else ''}{duration(self.seconds)}"
+        return f"task {one_line(self.task)} failed {how_often}, and waited {waited} to be retried"
 
 
 def _label(label: str) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from labkit.base.words import listed, plural
 from labkit.results.phrases import capitalized, quoted
 from labkit.results.ranking.doubts import Doubt, time_without_broker
-from labkit.results.ranking.measures import DUPLICATES, OUT_OF_ORDER, TOTAL_TIME, UNDONE, Measure
+from labkit.results.ranking.measures import DUPLICATES, LOOPING, OUT_OF_ORDER, TOTAL_TIME, UNDONE, Measure
 from labkit.results.ranking.strategy_result import Result
 from labkit.results.ranking.verdict import Verdict
 from labkit.results.verdict_wording.circumstances import names
@@ -18,6 +18,7 @@ CANNOT_TELL = "the lab can't tell which strategy is better"
 TIE = "It's a tie"
 # What the strategies did that were best at a count: if it was zero, and otherwise
 _BEST_AT: dict[Measure, tuple[str, str]] = {
+    LOOPING: ("avoided a requeue loop", ""),
     UNDONE: ("finished every task", "left the fewest tasks undone"),
     OUT_OF_ORDER: ("kept every task in order", "had the fewest tasks out of order"),
     DUPLICATES: ("had no duplicates", "had the fewest duplicates"),
@@ -117,7 +118,9 @@ def _doubt(verdict: Verdict, doubt: Doubt) -> str:
 
 def _single(result: Result, measure: Measure) -> str:
     name = quoted(result.name)
-    if measure is TOTAL_TIME and result.complete:
+    if result.missing and measure.quantity != "share":
+        return f"{name} finished only {result.done:,} of {plural(result.total, 'task')}"
+    if measure is TOTAL_TIME:
         return f"{name} finished {plural(result.total, 'task')} in {measure.text(result)}"
     return f"{name} had {measure.phrase(measure.text(result))}"
 

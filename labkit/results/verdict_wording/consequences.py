@@ -83,7 +83,9 @@ def _undone(verdict: Verdict) -> Iterator[Sentence]:
             yield Sentence("No task was lost", Priority.EVIDENCE)
         return
     worst_first = sorted(verdict.incomplete, key=UNDONE.value, reverse=True)
-    yield Sentence(_clauses(verdict, worst_first, _shortfall))
+    shortfalls = _clauses(verdict, worst_first, _shortfall)
+    if shortfalls != answer.answer(verdict):
+        yield Sentence(shortfalls)
     # That the lab itself ended a run is a warning, and not only a cause.
     loops = (attributed(result.name, task_failures.of_loop(result)) for result in worst_first)
     yield _worded(next(filter(None, loops), None), Priority.REQUIRED)
@@ -97,7 +99,8 @@ def _shortfall(result: Result) -> str:
     fates = {
         "dropped {}" if result.sheds_load else "lost {}": result.lost,
         "dead-lettered {}": result.dead_lettered,
-        "left {} stranded": result.stranded,
+        "kept requeuing {}": result.looping,
+        "left {} stranded": result.stranded - result.looping,
         "left the outcome of {} unknown": result.facts.counts.handed_over,
     }
     if sum(fates.values()) != result.missing:
@@ -158,7 +161,8 @@ def _cost(verdict: Verdict) -> str:
     peers = [result for result in verdict.ranked if result.missing <= winner.missing]
     peers = [result for result in peers if verdict.deciding.amount(result) is not None]
     cheaper = [result for result in peers if WORKER_SECONDS.beats(result, winner)]
-    if cheaper:
+    # Between tied winners, the cost is the answer.
+    if cheaper and not other_winners:
         other = min(cheaper, key=lambda result: [measure.value(result) for measure in verdict.measures])
         # A good time would hide that the cheaper strategy lost on an earlier measure.
         number = next(measure for measure in verdict.measures if not other.is_among(verdict.after(measure)))

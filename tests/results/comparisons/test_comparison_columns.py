@@ -69,7 +69,7 @@ def test_counts_are_integers_and_flags_are_booleans():
     frame = took(2.0, about={"simulated": True}).to_dataframe()
     assert set(frame.select_dtypes("integer")) == {
         *("done", "published", "lost", "stranded", "redelivered", "done_twice", "out_of_order"),
-        *("workers", "peak_workers", "interrupted", "missing", "dead_lettered", "failed_attempts"),
+        *("workers", "peak_workers", "interrupted", "missing", "dead_lettered", "failed_attempts", "looping"),
     }
     assert set(frame.select_dtypes("bool")) == {"winner", "simulated"}
     assert set(frame.select_dtypes(exclude=["integer", "bool", "float64"])) == {"strategy", "workload"}
@@ -99,7 +99,7 @@ def test_every_statistic_has_a_column_for_waiting_and_one_for_finishing():
     statistics = ("mean", "median", "95_percent", "99_percent", "longest")
     assert [row[f"waiting_{name}_seconds"] for name in statistics] == [49.5, 49.5, 94, 98, 99]
     assert [row[f"finish_{name}_seconds"] for name in statistics] == [51.5, 50.5, 95, 99, 200]
-    assert list(row.items())[-6:-3] == [("worker_seconds", 200), ("peak_workers", 1), ("interrupted", 0)]
+    assert list(row.items())[-7:-4] == [("worker_seconds", 200), ("peak_workers", 1), ("interrupted", 0)]
     assert row["workload"] == ""
     assert "simulated" not in row
 

@@ -69,7 +69,7 @@ WORDS = {
         "task 7 waited 4.0 s in the prefetch buffer of Ada, while 1 newer task went first"
     ),
     timing.LateRetry("7", 1, 8.0): "task 7 failed once, and waited 8.0 s to be retried",
-    timing.LateRetry("7", 3, 8.0): "task 7 failed 3 times, and waited 8.0 s to be retried",
+    timing.LateRetry("7", 3, 8.0): "task 7 failed 3 times, and waited a total of 8.0 s to be retried",
     timing.NoWaiting(): "Every task started almost immediately, so there was no waiting to reduce",
     timing.NoIdleTime(): "The workers were almost always busy in each run, so there was little idle time to use",
     timing.StaleLoads(12): (
