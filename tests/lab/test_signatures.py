@@ -38,7 +38,7 @@ PER_WORKER = {
 }
 SETTINGS = {
     Worker: WORKER,
-    Lab.workers: signature(Worker, without=("settings",)) | LABS_DOT | PER_WORKER,
+    Lab.workers: signature(Worker, without=("settings", "failures")) | LABS_DOT | PER_WORKER,
     Lab.processes: PROCESS | LABS_DOT,
     Lab.publish: PRODUCER,
     Lab.run: PRODUCER,

@@ -8,7 +8,7 @@ from labkit.results.ranking.verdict import Verdict
 
 
 class LaneFinding(NamedTuple):
-    """A phrase such as "short tasks: p95 0.55 s". ``is_flaw`` is True if the run missed its goal."""
+    """A phrase such as "short tasks took 0.55 s", with the verdict's number. ``is_flaw`` marks a missed goal."""
 
     text: str = ""
     is_flaw: bool = False
@@ -28,5 +28,4 @@ def finding(run: Run) -> LaneFinding:
         return LaneFinding("all in order")
     if number.group is None or number.amount(result) is None:
         return LaneFinding()
-    statistic = number.heading.split()[0].lower()
-    return LaneFinding(f"{number.group.name.removeprefix('the ')}: {statistic} {number.text(result)}")
+    return LaneFinding(f"{number.group.name.removeprefix('the ')} took {number.text(result)}")

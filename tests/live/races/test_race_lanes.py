@@ -60,7 +60,7 @@ def test_a_saved_priority_queue_shows_its_tasks_in_delivery_order(tmp_path):
     (queue,) = lane_at(run, 1)["queues"]
     assert (queue["name"], labels(queue["tokens"]), queue["strip"]) == ("tasks", ["3", "2"], "cb")
     assert lane_film(run)["legend"] == ["long", "short"]
-    assert last_lane(run)["finding"] == "short tasks waited 5.0 s"
+    assert last_lane(run)["finding"] == "short tasks took 6.0 s"
 
 
 def test_the_playback_of_a_saved_run_connects_workers_to_all_of_their_queues(tmp_path):
@@ -128,7 +128,7 @@ def test_a_sped_up_run_is_shown_in_the_workloads_own_units():
     events = work("1", "worker-1", 0, 5) + work("3", "worker-1", 5, 6) + work("2", "worker-1", 6, 12)
     run = strategy_run("priority", MIXED, team(1), events, focus="class", speed_up=600)
     lane = lane_film(run)["scenes"][-1]
-    assert (lane["status"], lane["finding"]) == ("Done in 2.0 h", "short tasks waited 50.0 min")
+    assert (lane["status"], lane["finding"]) == ("Done in 2.0 h", "short tasks took 60.0 min")
     assert (lane["now"], lane["speedUp"]) == (12, 600)
     assert "real time" in lane["histories"][0][1]
     assert "2.0 h" in scenes_of(run)[-1]["caption"]
