@@ -27,16 +27,7 @@ from labkit.tasks.schedule import Schedule, jain, slot_speeds
 Sample = dict[str, float]  # by column; NaN where a measure doesn't apply
 Groups = dict[str, npt.NDArray[np.bool_]]  # which tasks count, by the prefix of their columns
 NOT_MEASURES = ("strategy", "workload", "winner", "speed_up", "simulated")
-NEVER_IN_THE_MODEL = (
-    "redelivered",
-    "done_twice",
-    "lost",
-    "stranded",
-    "missing",
-    "dead_lettered",
-    "failed_attempts",
-    "looping",
-)
+NEVER_IN_THE_MODEL = ("redelivered", "done_twice", "lost", "stranded", "missing")
 
 
 def simulated_samples(design: Design, value: float, seed: int) -> list[Sample]:
@@ -107,7 +98,7 @@ def samples_of(comparison: Comparison, warm_up: int = 0) -> list[Sample]:
     columns = comparison_records.columns_of(comparison.verdict)
     samples = []
     for result in comparison:
-        sample = {}
+        sample = {"missing": float(result.missing)}
         for name in [name for name in columns if name not in NOT_MEASURES]:
             value = columns[name](result)
             factor = 1 if name.endswith("_seconds") else -1 if name.endswith("_per_second") else 0
@@ -149,7 +140,7 @@ def _cost(replayed: Replayed, team: Sequence[float]) -> Sample:
     return {
         "worker_seconds": len(team) * float(replayed.finished.max()),
         "peak_workers": len(team),
-        "interrupted": 0.0,
+        **dict.fromkeys(("interrupted", "dead_lettered", "failed_attempts", "looping"), 0.0),
     }
 
 

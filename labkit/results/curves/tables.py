@@ -23,7 +23,14 @@ MIN_UNITS = 5  # a unit is used once a value is this many of it
 SUFFIXES = ("", "_low", "_high")  # of the columns for an ``Estimate``
 FLAGS = {"winner": "bool", "settles": "boolean", "seeds": "int64", "simulated": "bool"}
 # These follow the flags, so that a program that reads ``curves.csv`` by position keeps working.
-LAST_MEASURES = ("worker_seconds", "peak_workers", "interrupted")
+LAST_MEASURES = (
+    "worker_seconds",
+    "peak_workers",
+    "interrupted",
+    "dead_lettered",
+    "failed_attempts",
+    "looping",
+)
 MARKS = {"*": "wins", "+": "backlog still growing", "!": "some tasks weren't done"}
 
 

@@ -194,6 +194,10 @@ def unchecked_numbers(sentence, comparison, runs):
         r"(?:lost|left) (\d+) of (\d+) tasks?",
         lambda missing, total: (int(missing), int(total)) == (1, comparison[0].total),
     )
+    check(
+        r"finished only (\d+) of (\d+)",
+        lambda *counts: [*map(int, counts)] == [len(run.done), len(run.tasks)],
+    )
     check(r"(?<=finished )(\d+)(?= tasks? in)", lambda count: int(count) == len(run.done))
     check(r"Between (\d) strategies", lambda count: int(count) == len(comparison.verdict.doubt.results))
     check(r"(\d) strategies", lambda count: 1 < int(count) <= len(runs))
