@@ -1,4 +1,4 @@
-"""A comparison can make tasks fail, and each strategy's policy decides what becomes of them."""
+"""A comparison can make tasks fail, and each strategy's policy decides what happens to them."""
 
 from collections import Counter
 
